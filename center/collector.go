@@ -16,7 +16,7 @@ import (
 
 // Node lists the parts of a node whose figures a Collector shows.
 type Node struct {
-	Broker *broker.Broker
+	Broker *broker.Broker // nil if it is among Sources, together with MQTT
 	MQTT   *mqtt.Server
 	Engine *netloop.Engine
 	Logins *login.Pool // nil if clients are not authenticated by a pool
@@ -62,7 +62,11 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeBy
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	n := &c.node
 	var s metric.Set
-	for _, source := range append([]metric.Source{n.Broker, n.MQTT, n.Engine, n.Logins, n.Refusals}, n.Sources...) {
+	if n.Broker != nil {
+		n.Broker.Measure(&s)
+		n.MQTT.Measure(&s)
+	}
+	for _, source := range append([]metric.Source{n.Engine, n.Logins, n.Refusals}, n.Sources...) {
 		source.Measure(&s)
 	}
 	n.measure(&s)

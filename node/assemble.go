@@ -33,65 +33,14 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	if err != nil {
 		return nil, err
 	}
-	settings, err := brokerConfig(c)
-	rates, err2 := limits.NewThrottle(ratesConfig(c))
-	bans, err3 := openBans(&c.Auth)
-	if err := errors.Join(err, err2, err3); err != nil {
+	n := &Node{cfg: cfg, listeners: listeners, engine: engine, refusals: refusal.New(refusal.Config{Logger: log}), settings: cfg.checkable(c)}
+	if n.own, n.disk, err = openStore(&cfg); err != nil {
 		return nil, errors.Join(err, engine.Shutdown(context.Background()))
 	}
-	settings.Throttle = rates
-	if bans != nil {
-		settings.Hooks = append(settings.Hooks, bans)
-	}
-	settings.Hooks = append(settings.Hooks, cfg.Hooks...)
-	n := &Node{cfg: cfg, listeners: listeners, engine: engine, rates: rates, refusals: refusal.New(refusal.Config{Logger: log})}
-	n.settings = cfg.checkable(c)
-	if n.store, n.disk, err = openStore(&cfg); err != nil {
-		return nil, errors.Join(err, engine.Shutdown(context.Background()))
-	}
-	settings.Store, settings.Logger, settings.Refusals = n.store, log, n.refusals
-	n.keys = newKeys(n.store, log)
-	n.push = newPush(&settings, c, log)
-	if n.presence = newPresence(&settings, s.Presence, log); n.presence != nil {
-		settings.Hooks = append(settings.Hooks, n.presence)
-	}
-	n.broker = broker.New(settings)
-	if err := restore(n.broker, c.Data, log); err != nil {
-		n.broker.Close()
+	if err := n.prepare(); err != nil {
 		return nil, errors.Join(err, engine.Shutdown(context.Background()), n.closeStore())
 	}
-	mc := mqtt.Config{
-		Broker:            n.broker,
-		Logger:            log,
-		Refusals:          n.refusals,
-		MaxPacketSize:     int(s.MaxPacketSize),
-		ReceiveMaximum:    s.ReceiveMaximum,
-		TopicAliasMaximum: orNone(s.TopicAliasMaximum),
-		MaxKeepAlive:      s.MaxKeepAlive,
-		SysInterval:       orNone(s.SysInterval),
-		Version:           cfg.Version,
-
-		DisconnectForbidden: c.Auth.ForbiddenPublish == config.Disconnect,
-	}
-	if n.guard, err = newGuard(&cfg, &mc); err != nil {
-		n.broker.Close()
-		return nil, errors.Join(err, engine.Shutdown(context.Background()), n.closeStore())
-	}
-	n.guard.watchBans(bans)
-	n.logins = login.NewPool(login.Config{Timeout: loginTimeout(&c.Auth)})
-	mc.Logins = n.logins
-	n.mqtt = mqtt.NewServer(mc, engine)
-	n.native = newNatives(&mc, &c.Broker, engine, n.wantsClients)
-	if n.push != nil {
-		n.push.Start(n.broker)
-	}
-	if n.presence != nil {
-		n.presence.Start(n.broker)
-	}
-	if err := n.startWebhooks(); err != nil {
-		return nil, errors.Join(err, n.abort())
-	}
-	if err := n.listen(c, listeners, log); err != nil {
+	if err := n.serveAlone(); err != nil {
 		return nil, errors.Join(err, n.abort())
 	}
 	if n.load, err = newProtector(&c.Overload, n, loadOf(n), log); err != nil {
@@ -101,29 +50,81 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	if err := n.register(metrics); err != nil {
 		return nil, errors.Join(err, n.abort())
 	}
-	n.publisher.begin(n.broker, int(s.MaxPacketSize))
 	ctx, stop := context.WithCancel(context.Background()) // shutdown cancels it
 	n.stop = stop
 	if cfg.OwnsProcess {
 		n.beside.Go(func() { keepHeapLean(ctx, engine) })
 	}
 	n.beside.Go(func() { n.guard.run(ctx) })
-	n.beside.Go(func() { runAll(ctx, n.native.beside) })
 	n.beside.Go(func() { n.admission.run(ctx, log) })
 	n.beside.Go(func() { n.load.run(ctx) })
 	n.beside.Go(func() { n.refusals.Run(ctx) })
 	return n, nil
 }
 
+// prepare makes what all homes of the node share: the settings of Brokers and fronts, with their hooks.
+func (n *Node) prepare() (err error) {
+	c := n.cfg.Settings
+	settings, err := brokerConfig(c)
+	rates, err2 := limits.NewThrottle(ratesConfig(c))
+	bans, err3 := openBans(&c.Auth)
+	if err := errors.Join(err, err2, err3); err != nil {
+		return err
+	}
+	settings.Throttle, settings.Logger, settings.Refusals = rates, n.cfg.Log, n.refusals
+	if bans != nil {
+		settings.Hooks = append(settings.Hooks, bans)
+	}
+	settings.Hooks = append(settings.Hooks, n.cfg.Hooks...)
+	n.brokers, n.rates = settings, rates
+
+	s := &c.Broker
+	n.fronts = mqtt.Config{
+		Logger:            n.cfg.Log,
+		Refusals:          n.refusals,
+		MaxPacketSize:     int(s.MaxPacketSize),
+		ReceiveMaximum:    s.ReceiveMaximum,
+		TopicAliasMaximum: orNone(s.TopicAliasMaximum),
+		MaxKeepAlive:      s.MaxKeepAlive,
+		SysInterval:       orNone(s.SysInterval),
+		Version:           n.cfg.Version,
+
+		DisconnectForbidden: c.Auth.ForbiddenPublish == config.Disconnect,
+	}
+	if n.guard, err = newGuard(&n.cfg, &n.fronts); err != nil {
+		return err
+	}
+	n.guard.watchBans(bans)
+	n.logins = login.NewPool(login.Config{Timeout: loginTimeout(&c.Auth)})
+	n.fronts.Logins = n.logins
+	return nil
+}
+
+// serveAlone opens the only home of a single node, and leads the listeners to it.
+func (n *Node) serveAlone() (err error) {
+	c, settings := n.cfg.Settings, n.brokers
+	settings.Store = n.own
+	n.keys = newKeys(n.own, n.cfg.Log)
+	if n.home, err = n.openHome(settings); err != nil {
+		return err
+	}
+	if err := n.startServices(n.home); err != nil {
+		return err
+	}
+	if err := n.listen(c, n.listeners, n.cfg.Log); err != nil {
+		return err
+	}
+	n.run(n.native.beside...)
+	n.publisher.begin(n.broker, int(c.Broker.MaxPacketSize))
+	return nil
+}
+
 // register registers the metrics of n with metrics, and with cfg.Metrics if that is set.
 func (n *Node) register(metrics prometheus.Registerer) error {
 	shown := center.Node{
-		Broker: n.broker, MQTT: n.mqtt, Engine: n.engine, Logins: n.logins,
+		Engine: n.engine, Logins: n.logins,
 		Listeners: n.connections, Refusals: n.refusals, Version: n.cfg.Version, Certificates: n.expiries,
-		Sources: []metric.Source{n.admission, n.guard, n.native},
-	}
-	if n.webhooks != nil {
-		shown.Sources = append(shown.Sources, n.webhooks)
+		Sources: []metric.Source{measured(n.measure), n.admission, n.guard},
 	}
 	if n.disk != nil {
 		shown.Store = n.disk
@@ -245,22 +246,15 @@ func (n *Node) abort() error {
 // shutdown stops accepting connections, says goodbye to the clients and waits for running work,
 // until ctx ends. The listeners are closed when it returns.
 func (n *Node) shutdown(ctx context.Context) error {
-	if n.presence != nil {
-		n.presence.Close() // or it would call all clients off line
+	if n.home != nil {
+		n.stopLogins()
 	}
-	n.mqtt.Stop()
-	n.native.stop()
 	n.logins.Stop()
 	err := n.engine.Shutdown(ctx)
-	n.native.close()
 	n.publisher.end()
-	if n.webhooks != nil {
-		n.webhooks.Close()
+	if n.home != nil {
+		n.close()
 	}
-	if n.push != nil {
-		n.push.Close()
-	}
-	n.broker.Close()
 	if n.stop != nil {
 		n.stop()
 	}
@@ -277,5 +271,5 @@ func (n *Node) closeStore() error {
 	if n.cfg.Store != nil {
 		return nil
 	}
-	return n.store.Close()
+	return n.own.Close()
 }

@@ -23,9 +23,6 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
 	"github.com/holdfast-mqtt/holdfast/center/apikey"
-	"github.com/holdfast-mqtt/holdfast/center/presence"
-	"github.com/holdfast-mqtt/holdfast/center/push"
-	"github.com/holdfast-mqtt/holdfast/center/webhook"
 	"github.com/holdfast-mqtt/holdfast/hooks/limits"
 	"github.com/holdfast-mqtt/holdfast/internal/datadir"
 	"github.com/holdfast-mqtt/holdfast/node/config"
@@ -43,11 +40,11 @@ type Node struct {
 	collector prometheus.Collector // registered with cfg.Metrics, if that is not nil
 
 	engine    *netloop.Engine
-	broker    *broker.Broker
-	mqtt      *mqtt.Server
-	native    *natives
-	logins    *login.Pool  // used by all fronts
-	store     broker.Store // closed at the end unless it is cfg.Store
+	*home                   // of a single node; nil in a cluster
+	brokers   broker.Config // for each home, without its Store
+	fronts    mqtt.Config   // for each home, without its Broker
+	logins    *login.Pool   // used by all fronts
+	own       broker.Store  // of a single node; closed at the end unless it is cfg.Store
 	guard     *guard
 	rates     *limits.Throttle
 	admission *admission
@@ -64,10 +61,7 @@ type Node struct {
 	inForce atomic.Pointer[protector] // load, for fronts: their loops may ask before load is set
 
 	publisher publisher
-	push      *push.Service     // nil if the Store keeps no values
-	presence  *presence.Watcher // nil if nobody wants to know
-	keys      *apikey.Keys      // likewise
-	webhooks  *webhook.Service  // likewise
+	keys      *apikey.Keys // nil if the Store keeps no values
 
 	mu       sync.Mutex     // held while settings are reloaded
 	settings *config.Config // the settings in effect; see Config.checkable

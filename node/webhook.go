@@ -29,29 +29,29 @@ func openSecrets(path string) (secretFile, error) {
 var errNoValues = errors.New("webhooks: the Store keeps no values, and so no dead letters")
 
 // startWebhooks begins to post messages to the web services of the settings.
-func (n *Node) startWebhooks() error {
+func (n *Node) startWebhooks(h *home) error {
 	rules := n.cfg.Settings.Webhooks
-	store, ok := n.store.(broker.ValueStore)
+	store, ok := h.store.(broker.ValueStore)
 	if !ok && len(rules) > 0 {
 		return errNoValues
 	}
 	if !ok {
 		return nil
 	}
-	c := webhook.Config{Store: store, Log: n.cfg.Log, Push: n.push, Encode: func(m *pull.Message) any { return center.MessageFor(m) }}
+	c := webhook.Config{Store: store, Log: n.cfg.Log, Push: h.push, Encode: func(m *pull.Message) any { return center.MessageFor(m) }}
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		r := rules[name]
 		file, err := openSecrets(r.SecretFile)
 		if err != nil {
 			return fmt.Errorf("webhooks.%s.secret_file: %w", name, err)
 		}
-		n.guard.beside = append(n.guard.beside, func(ctx context.Context) { file.Run(ctx, authFilesEvery, n.cfg.Log) })
+		h.run(func(ctx context.Context) { file.Run(ctx, authFilesEvery, n.cfg.Log) })
 		c.Rules = append(c.Rules, webhook.Rule{
 			Name: name, App: cmp.Or(r.App, broker.DefaultApp), URL: r.URL, Topics: r.Topics,
 			Secrets: func() []webhook.Secret { return *file.Load() },
 		})
 	}
 	var err error
-	n.webhooks, err = webhook.Start(n.broker, c)
+	h.webhooks, err = webhook.Start(h.broker, c)
 	return err
 }
