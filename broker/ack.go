@@ -150,6 +150,9 @@ func (s *Session) complete(sc *Scratch, i int) {
 	if it := s.window.Held(i); it != nil { // first: with the entry gone, a crash would leave it unknown
 		s.track(EventAcknowledged, it.msg, it.qos)
 	}
+	if sc.tracing() {
+		s.traceItem("acknowledged", s.window.Held(i), s.window.ID(i))
+	}
 	if h := sc.hooks; h != nil {
 		var m *Message
 		if it := s.window.Held(i); it != nil {

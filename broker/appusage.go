@@ -158,10 +158,12 @@ func (a *App) dismissing(done func(Connected)) func(Connected) {
 	}
 }
 
-// left counts a Session that has lost its connection.
-func (a *App) left() {
+// left counts a Session that has lost its connection. An internal one was never admitted.
+func (a *App) left(isInternal bool) {
 	a.usage.connected.Add(-1)
-	a.dismiss()
+	if !isInternal {
+		a.dismiss()
+	}
 }
 
 // of returns sc's counters for App a.

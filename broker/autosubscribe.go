@@ -86,6 +86,9 @@ func firstLevel(filter string, shared bool) string {
 // one. Subscriptions that the Session already has stay as they are.
 func (p pendingConnect) autoSubscribe(s *Session) {
 	auto := p.App.broker.cfg.AutoSubscribe
+	if p.Internal {
+		auto = nil
+	}
 	if len(auto)+len(p.Subscriptions) == 0 {
 		return
 	}

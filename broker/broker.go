@@ -34,6 +34,7 @@ type Broker struct {
 	census    census
 	hooks     *hooks                   // nil if there are none
 	taps      atomic.Pointer[[]tapped] // nil if there are none
+	tracers   atomic.Pointer[tracers]  // nil if nobody is traced; changed under mu
 
 	epochs          atomic.Uint64 // last epoch handed out
 	takeovers       atomic.Uint64

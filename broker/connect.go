@@ -43,6 +43,11 @@ type Connect struct {
 	// the Session stays as it is. Empty means that the client may have any Session.
 	Mark string
 
+	// Internal means that the client is a part of the node, such as a webhook. It does not count towards
+	// AppLimits.MaxConnections, may subscribe beyond AppLimits.MaxSubscriptions, and gets none of
+	// Config.AutoSubscribe.
+	Internal bool
+
 	// For hooks, as in ConnectRequest. Each may be zero.
 	Remote   netip.AddrPort
 	Listener string
@@ -76,6 +81,10 @@ func (b *Broker) Connect(sc *Scratch, c *Connect, done func(Connected)) {
 		return
 	}
 	c.Expiry = b.clampExpiry(c.Expiry)
+	if c.Internal {
+		pendingConnect{c, b.telling(c, done)}.enter(sc)
+		return
+	}
 	if !c.App.admit(c.ClientID) {
 		b.refused(c, refusal.Full, "the App has as many connections as it may: see limits.app_max_connections")
 		done(Connected{Err: ErrQuotaExceeded})

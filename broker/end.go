@@ -42,6 +42,7 @@ func (s *Session) Detach(sc *Scratch, epoch uint64, how Leave) {
 // offline records that the Session has no connection any more, and tells hooks. e.ConnectionID is
 // filled in.
 func (s *Session) offline(sc *Scratch, e Disconnected) {
+	s.traceDisconnected(&e)
 	if h := sc.hooks; h != nil && len(h.disconnected) > 0 {
 		e.ConnectionID = s.connection()
 		tell(h.disconnected, &e)
@@ -50,7 +51,7 @@ func (s *Session) offline(sc *Scratch, e Disconnected) {
 		s.unindex(gone)
 	}
 	s.enter(lingering)
-	s.app.left()
+	s.app.left(s.client.has(internal))
 }
 
 // DropWill drops the Will of a client that has taken leave gracefully, before Detach is called.

@@ -42,6 +42,7 @@ const (
 	unawaited                          // no publisher waits for it: see slow.go
 	kicked                             // its connection must be ended as soon as there is one
 	kickedOut                          // and the Session with it
+	internal                           // it is a part of the node: see Connect.Internal
 )
 
 func (f clientFacts) has(any clientFacts) bool { return f&any != 0 }

@@ -128,6 +128,9 @@ func (s *Session) appendMailbox(sc *Scratch, k *item, op *publishOp) {
 	}
 	s.app.broker.store.Append(b.id, e, a)
 	s.trackEntry(k)
+	if sc.tracing() {
+		s.traceItem("stored", k, 0)
+	}
 	if a.qos2 && !a.state.CompareAndSwap(appendCalled, appendReturned) {
 		return // safe already
 	}

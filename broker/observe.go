@@ -211,6 +211,9 @@ func (s *Session) dropped(sc *Scratch, m *Message, why DropReason) {
 // drop counts a message that does not reach a Session of the App, and tells hooks.
 func (sc *Scratch) drop(a *App, id ConnectionID, m *Message, why DropReason) {
 	sc.of(a).Dropped[why].add(1)
+	if sc.tracing() {
+		a.trace(id.ClientID, TraceEvent{Kind: "dropped", Message: m, QoS: m.QoS, Detail: why.String()})
+	}
 	if m.ID != "" {
 		a.broker.track(Tracked{Event: EventDropped, App: a.name, ClientID: id.ClientID, Message: m, QoS: m.QoS, Reason: why})
 	}

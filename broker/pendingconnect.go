@@ -111,6 +111,7 @@ func (p pendingConnect) attach(sc *Scratch, s *Session, present bool) {
 	p.adapt(sc, s)
 	r := Connected{Session: s, Epoch: epoch, Present: present, Expiry: s.expiry, Seq: s.lastSeq(), ReceiveMaximum: s.limit, Note: s.note()}
 	p.App.usage.connected.Add(1)
+	s.traceConnected(p.Connect, present)
 	sc.hooks.tellEstablished(s.connection(), p.Connect, &r, resumed)
 	saving := p.save(s, r)
 	if x := s.extra; x != nil && !s.persistent() && x.idle() {
@@ -158,6 +159,9 @@ func (p pendingConnect) adapt(sc *Scratch, s *Session) {
 	s.client &= kicked | kickedOut
 	if p.Pulls || p.NumberAll {
 		s.client |= pulls
+	}
+	if p.Internal {
+		s.client |= internal
 	}
 	lasted := s.lasting()
 	if s.expiry = p.Expiry; s.lasting() {

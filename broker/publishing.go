@@ -60,6 +60,9 @@ func (b *Broker) Publish(sc *Scratch, what *Publish) Result {
 		c.Received[m.QoS].add(1)
 		c.BytesIn.add(uint64(len(m.Payload)))
 	}
+	if sc.tracing() {
+		p.trace("published")
+	}
 	verdict := Pass
 	if h := sc.hooks; h != nil && len(h.interceptors) > 0 {
 		verdict = p.intercept(h)
@@ -83,6 +86,9 @@ func (p *publishing) pass(verdict Interception) Result {
 	}
 	p.sc.broker.passes(p.App, p.Message)
 	result := p.route()
+	if result == NoSubscribers && p.sc.tracing() {
+		p.trace("unmatched")
+	}
 	if h := p.sc.hooks; h != nil && len(h.published) > 0 && result.OK() {
 		tell(h.published, &Published{ConnectionID: p.from(), Message: p.Message.Keep(), Matched: result != NoSubscribers})
 	}

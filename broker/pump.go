@@ -187,6 +187,9 @@ func (s *Session) send(sc *Scratch, it *item, id PacketID) Verdict {
 		c.Delivered[it.qos].add(1)
 		c.BytesOut.add(uint64(len(it.msg.Payload)))
 		s.track(EventSent, it.msg, it.qos)
+		if sc.tracing() {
+			s.traceItem("sent", it, id)
+		}
 		if h := sc.hooks; h != nil {
 			h.tellDelivered(s.connection(), d)
 		}

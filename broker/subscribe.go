@@ -36,6 +36,7 @@ func (s *Session) Subscribe(sc *Scratch, epoch uint64, subs []Subscribe, c Commi
 			changed = changed || !safe
 		}
 	}
+	s.traceSubscribed(subs, errs)
 	if h := sc.hooks; h != nil && len(h.subscribed) > 0 {
 		tell(h.subscribed, &Subscribed{ConnectionID: s.connection(), Subscriptions: slices.Clone(subs), Errs: slices.Clone(errs)})
 	}
@@ -116,7 +117,7 @@ func (l *lookup) subscribe(sub Subscribe, at int) error {
 		s.subs[at] = sub
 	case len(s.subs) >= s.app.broker.cfg.MaxSubscriptions || l.bytes+len(sub.TopicFilter) > maxFilterBytes:
 		return ErrQuotaExceeded
-	case !s.app.canSubscribe():
+	case !s.client.has(internal) && !s.app.canSubscribe():
 		return ErrQuotaExceeded
 	default:
 		s.subs = append(s.subs, sub)
@@ -162,6 +163,7 @@ func (s *Session) Unsubscribe(sc *Scratch, epoch uint64, filters []string, c Com
 		if at < 0 || s.subs[at].TopicFilter == "" {
 			continue
 		}
+		s.app.trace(s.clientID, TraceEvent{Kind: "unsubscribed", Topic: f})
 		existed[i], changed = true, changed || !s.subs[at].Fleeting
 		s.subs[at].TopicFilter = "" // all of them are removed below
 		s.subscriptionsChanged()

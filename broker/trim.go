@@ -233,6 +233,7 @@ func (p trimRequest) evict(sc *Scratch, o *Outgoing) {
 	o.Remove()
 	if o.dropped == nil {
 		sc.of(s.app).Dropped[DropOldest].add(uint64(o.Messages))
+		s.traceRemoved(o.Messages, DropOldest)
 	}
 	for _, m := range o.dropped {
 		s.dropped(sc, m, DropOldest)

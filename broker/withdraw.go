@@ -43,6 +43,7 @@ func (s *Session) withdraw(sc *Scratch, where Place, qos QoS, reason DropReason)
 		return false
 	}
 	sc.of(s.app).Dropped[reason].add(1)
+	s.traceRemoved(1, reason)
 	s.count(-1, -where.Size, where.Mail)
 	return true
 }

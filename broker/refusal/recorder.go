@@ -40,6 +40,8 @@ type Recorder struct {
 	names  [addressSlots]budget // new clients in this window, by address
 	queue  chan Refusal         // lines for Run to log
 	shards [shards]shard
+
+	watcher atomic.Pointer[func(Refusal)] // nil if there is none
 }
 
 // New returns a Recorder. It logs only while Run is running.
@@ -63,6 +65,9 @@ func (r *Recorder) Tell(f Refusal) {
 	f.Kind = f.Kind.known()
 	r.counts[f.Kind].Add(1)
 	f.cut()
+	if watch := r.watcher.Load(); watch != nil {
+		(*watch)(f.clone())
+	}
 	age := time.Since(r.start)
 	turn := uint32(age/window) + 1
 	k := clientKey{app: f.App, id: f.ClientID}
@@ -79,6 +84,18 @@ func (r *Recorder) Tell(f Refusal) {
 	}
 	if !told || !r.enqueue(&f, turn) {
 		r.left[f.Kind].Add(1)
+	}
+}
+
+// Watch makes Tell pass a copy of each refusal to f, in place of any earlier function. f is called
+// concurrently and must not block. A nil f ends that.
+func (r *Recorder) Watch(f func(Refusal)) {
+	switch {
+	case r == nil:
+	case f == nil:
+		r.watcher.Store(nil)
+	default:
+		r.watcher.Store(&f)
 	}
 }
 

@@ -23,7 +23,7 @@ type ear struct {
 }
 
 // Listen subscribes a client without a Session of its own to topics, until Close is called. It blocks
-// until the subscriptions are made.
+// until the subscriptions are made. The client is a part of the node: see broker.Connect.Internal.
 //
 // take is called for each message, from any goroutine. The message is valid only during the call. take
 // must not block or call the broker. It returns false if it has no room for the message, which is lost
@@ -31,7 +31,7 @@ type ear struct {
 func (r *Reader) Listen(ctx context.Context, app, clientID string, topics []string, take func(*broker.Delivery) bool) (*Listener, error) {
 	e := &ear{take: take, ended: make(chan struct{})}
 	c, err := r.open(ctx, &broker.Connect{
-		App: r.broker.App(app), ClientID: clientID, CleanStart: true, Link: e, Mark: Protocol, Protocol: Protocol,
+		App: r.broker.App(app), ClientID: clientID, CleanStart: true, Link: e, Mark: Protocol, Protocol: Protocol, Internal: true,
 		Subscriptions: subscriptions(topics, topic.NewOptions(0, false, false, 2)), // nothing to acknowledge, and nothing old
 	})
 	if err != nil {

@@ -52,6 +52,8 @@ type Request struct {
 	// Owner keeps others away from the Session: only requests with the same Owner get its messages. Empty
 	// means [Protocol].
 	Owner string
+	// Internal is as in broker.Connect.
+	Internal bool
 }
 
 // Reader fetches messages from a broker. Its methods are safe for concurrent use.
@@ -126,7 +128,7 @@ func (r *Reader) connect(ctx context.Context, q *Request) (broker.Connected, *li
 	l := &link{limit: q.Limit, changed: make(chan struct{}, 1), ended: make(chan struct{})}
 	request := &broker.Connect{
 		App: r.broker.App(q.App), ClientID: q.ClientID, Expiry: uint32(Expiry / time.Second),
-		Link: l, Pulls: true, Mark: cmp.Or(q.Owner, Protocol), Protocol: Protocol,
+		Link: l, Pulls: true, Mark: cmp.Or(q.Owner, Protocol), Protocol: Protocol, Internal: q.Internal,
 		Subscriptions: subscriptions(q.Topics, topic.NewOptions(1, false, false, 0)),
 	}
 	c, err := r.open(ctx, request)
