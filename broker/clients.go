@@ -203,7 +203,7 @@ func (s *Session) describe() (c listed, ok bool) {
 	c.Expiry = expiryTime(s.expiry)
 	c.Subscriptions = len(s.subs)
 	c.Queued, c.QueuedBytes = int(s.box.count), int(s.box.bytes)
-	c.Fill = s.app.broker.cfg.fill(c.Queued, c.QueuedBytes)
+	c.Fill = s.app.mailboxBounds(s.clientID).fill(c.Queued, c.QueuedBytes)
 	if s.facts.has(overflowing) {
 		c.Overflowed = s.app.broker.overflows.of(s).dropped
 	}

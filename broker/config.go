@@ -30,6 +30,8 @@ type Config struct {
 	MaxQueuedMessages int
 	// MaxQueuedBytes bounds the same in bytes. Default 16 MiB for a mailbox and 1 MiB for a queue.
 	MaxQueuedBytes int
+	// Reserved names the Sessions that belong to parts of the node. It must not change.
+	Reserved map[SessionKey]Reservation
 	// MaxWaitingMessages bounds the publishes that wait until one Session has space; further ones
 	// are refused. Each publisher has only a few waiting, so this bound matters only for very many
 	// publishers, or for those that reconnect without waiting for an answer. Publishes for which

@@ -53,6 +53,7 @@ type Connect struct {
 	Listener string
 	Protocol string
 	Version  uint8
+	Bridge   bool // as in Connecting
 }
 
 // Connected is the result of Broker.Connect.
@@ -80,7 +81,13 @@ func (b *Broker) Connect(sc *Scratch, c *Connect, done func(Connected)) {
 		done(Connected{Err: err})
 		return
 	}
-	c.Expiry = b.clampExpiry(c.Expiry)
+	if r, ok := c.App.reservation(c.ClientID); !ok {
+		c.Expiry = b.clampExpiry(c.Expiry)
+	} else if c.Mark != r.Mark {
+		b.refused(c, refusal.Login, "the Client Identifier belongs to a part of the node")
+		done(Connected{Err: ErrNotAuthorized})
+		return
+	}
 	if c.Internal {
 		pendingConnect{c, b.telling(c, done)}.enter(sc)
 		return

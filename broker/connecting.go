@@ -17,6 +17,7 @@ type Connecting struct {
 	Listener string         // likewise
 	Protocol string         // likewise
 	Version  uint8          // likewise
+	Bridge   bool           // the client says that it is the bridge of another broker, which only MQTT 3 can
 }
 
 // ConnectInterceptor has the last word on whether a client may connect. It is asked after
@@ -37,7 +38,7 @@ func (b *Broker) mayEnter(c *Connect) error {
 	}
 	who := &Connecting{
 		App: c.App.name, ClientID: cmp.Or(c.Beside, c.ClientID), User: c.User,
-		Remote: c.Remote, Listener: c.Listener, Protocol: c.Protocol, Version: c.Version,
+		Remote: c.Remote, Listener: c.Listener, Protocol: c.Protocol, Version: c.Version, Bridge: c.Bridge,
 	}
 	for _, i := range b.hooks.doors {
 		if err := b.askDoor(i, who); err != nil {

@@ -25,8 +25,9 @@ const (
 type Publication struct {
 	// From is the publisher's connection. Epoch is 0 for a Will. ClientID is empty for messages of
 	// the server.
-	From ConnectionID
-	QoS  QoS // for information
+	From   ConnectionID
+	QoS    QoS  // for information
+	Bridge bool // the publisher is a bridge, as in Connecting
 
 	// The fields below may be changed, within the bounds that OnPublish names. Replace byte slices;
 	// do not write to them.
@@ -65,7 +66,7 @@ func (p *publishing) intercept(h *hooks) Interception {
 	pub := &p.sc.publication
 	defer func() { *pub = Publication{} }()
 	*pub = Publication{
-		From: p.from(), QoS: m.QoS,
+		From: p.from(), QoS: m.QoS, Bridge: p.Bridge,
 		TopicName: m.TopicName, Payload: m.Payload, Properties: m.Properties, Retain: m.Retain, Expires: m.Expires,
 	}
 	for _, i := range h.interceptors {

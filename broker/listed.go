@@ -112,13 +112,13 @@ func (a *App) storedInfo(r *StoredSession) ClientInfo {
 	if c.InboxOnly { // what its last Session was owed is not removed yet
 		c.Queued, c.QueuedBytes = r.Record.MailCount, r.Record.MailBytes
 	}
-	c.Fill = a.broker.cfg.fill(c.Queued, c.QueuedBytes)
+	c.Fill = a.mailboxBounds(r.ClientID).fill(c.Queued, c.QueuedBytes)
 	return c
 }
 
 // fill returns how full a queue or mailbox is; 1 means that it has reached a bound.
-func (c *Config) fill(count, bytes int) float64 {
-	return max(float64(count)/float64(c.MaxQueuedMessages), float64(bytes)/float64(c.MaxQueuedBytes))
+func (b bounds) fill(count, bytes int) float64 {
+	return max(float64(count)/float64(b.messages), float64(bytes)/float64(b.bytes))
 }
 
 // expiryTime converts a Session Expiry Interval in seconds for ClientInfo.

@@ -64,7 +64,7 @@ func (t *overflows) count(s *Session, messages int) {
 	}
 	if others, ok := t.begun.take(b.deadlines.now()); ok {
 		b.cfg.Logger.Warn("mailbox_overflows", "client_id", s.clientID, "app", s.app.name, "connected", s.in(online),
-			"max_queued_messages", b.cfg.MaxQueuedMessages, "max_queued_bytes", b.cfg.MaxQueuedBytes, "others", others)
+			"max_queued_messages", s.bounds().messages, "max_queued_bytes", s.bounds().bytes, "others", others)
 	}
 }
 

@@ -56,6 +56,7 @@ type Publish struct {
 	// Completion must call Session.Conclude with the result.
 	PacketID PacketID
 	Dup      bool // the client may have sent the message before
+	Bridge   bool // for hooks, as in Publication
 	// Deferrer creates the Completion. nil if nobody waits for the result.
 	Deferrer Deferrer
 

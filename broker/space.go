@@ -107,7 +107,7 @@ func (s *Session) waitingSize() (messages, bytes int) {
 func (s *Session) bounds() bounds {
 	cfg := &s.app.broker.cfg
 	if s.persistent() {
-		return bounds{cfg.MaxQueuedMessages, cfg.MaxQueuedBytes}
+		return s.app.mailboxBounds(s.clientID)
 	}
 	return bounds{cfg.queueMessages, cfg.queueBytes}
 }

@@ -52,7 +52,7 @@ func (c *conn) enter(l *pendingLogin, identity *broker.Identity) error {
 	c.state = connecting
 	c.aliasesOut = newAliasesOut(min(int(p.TopicAliasMaximum), cfg.TopicAliasMaximum))
 	req := l.Connect(c.ls.srv.appOf(who.App), who)
-	req.CleanStart, req.Expiry = p.CleanStart, expiryOf(p)
+	req.CleanStart, req.Expiry, req.Bridge = p.CleanStart, expiryOf(p), p.Bridge
 	req.ReceiveMaximum, req.Will, req.Link = p.ReceiveMaximum, willOf(p.Will), c
 	l.connect, l.answer, l.Request.Password = nil, nil, nil
 	asked := req.Expiry

@@ -33,7 +33,7 @@ func (c *conn) onPublish(f packet.Frame) error {
 	}
 	m := c.message(p, name)
 	ls := c.ls
-	ls.pub = broker.Publish{App: c.session.App(), Message: m, Session: c.session, Epoch: c.epoch}
+	ls.pub = broker.Publish{App: c.session.App(), Message: m, Session: c.session, Epoch: c.epoch, Bridge: c.bridge}
 	if p.QoS > 0 {
 		ls.pub.Deferrer, ls.pub.Dup = c, p.Dup
 	}
