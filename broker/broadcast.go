@@ -126,12 +126,17 @@ func (p logRequest) add(sc *Scratch, es []Entry, more bool) {
 		if r.passes(place) {
 			continue
 		}
-		if !s.fits(m.size()) {
+		owed, later := s.owedByLog(place, m)
+		if later { // the Wave offers it when the Session has its turn
+			r.behind = false
+			return
+		}
+		if owed && !s.fits(m.size()) {
 			r.needs = int32(m.size())
 			return
 		}
 		r.taken = place
-		if m.expired(s.app.broker.cfg.Clock) || s.app.recalled(m) || sub.Options.NoLocal() && m.Publisher == s.clientID { // v5 [MQTT-3.8.3-3]
+		if !owed || m.expired(s.app.broker.cfg.Clock) || s.app.recalled(m) || sub.Options.NoLocal() && m.Publisher == s.clientID { // v5 [MQTT-3.8.3-3]
 			continue
 		}
 		it := item{msg: m, qos: min(m.QoS, QoS(sub.Options.QoS())), log: place}

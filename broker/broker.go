@@ -231,6 +231,7 @@ type App struct {
 	broadcastTopic string        // "broadcast/" and the name
 	logMu          sync.Mutex    // makes the log and the Sessions see broadcasts in the same order
 	logEnd         atomic.Uint64 // place of the last broadcast
+	shares         waveShares
 }
 
 // App returns the App of that name, and creates it if necessary.

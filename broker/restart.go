@@ -32,6 +32,9 @@ func (b *Broker) Restore(progress func(records int)) error {
 	if err := b.restoreRetained(note); err != nil {
 		return err
 	}
+	if err := b.restoreShares(); err != nil {
+		return err
+	}
 	r.finish()
 	return nil
 }
@@ -130,7 +133,7 @@ func (r *restorer) finish() {
 func (r *restorer) shelve(a *App, rec *SessionRecord) {
 	hour := shelfHour(rec.SleptAt/1000, rec.Expiry)
 	if rec.DropBefore != noSession {
-		a.shelf.put(hour, shelved{sessions: 1})
+		a.shelf.put(hour, shelved{sessions: 1, listeners: a.listeners(rec.Subscriptions)})
 	}
 	r.boxes = append(r.boxes, restoredBox{box: rec.Mailbox, app: a, hour: hour})
 }

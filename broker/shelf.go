@@ -16,12 +16,24 @@ type shelf struct {
 	hours map[int64]shelved // by shelfHour
 }
 
-type shelved struct{ sessions, messages, bytes int64 }
+type shelved struct {
+	sessions, messages, bytes int64
+	listeners                 int64 // the Sessions that subscribe to broadcasts
+}
+
+// listeners returns 1 if subs has the subscription to broadcasts, else 0.
+func (a *App) listeners(subs subscriptions) int64 {
+	if subs.find(a.broadcastTopic) < 0 {
+		return 0
+	}
+	return 1
+}
 
 func (a *shelved) add(b shelved) {
 	a.sessions += b.sessions
 	a.messages += b.messages
 	a.bytes += b.bytes
+	a.listeners += b.listeners
 }
 
 // maxShelfTime is the longest Session Expiry Interval that is counted by the hour. Sessions that
@@ -58,8 +70,8 @@ func (f *shelf) take(hour int64, what shelved) {
 		return // it has expired meanwhile
 	}
 	// Some messages may have expired since they were counted. The difference goes with the hour.
-	sum.add(shelved{-what.sessions, -what.messages, -what.bytes})
-	sum = shelved{max(sum.sessions, 0), max(sum.messages, 0), max(sum.bytes, 0)}
+	sum.add(shelved{-what.sessions, -what.messages, -what.bytes, -what.listeners})
+	sum = shelved{max(sum.sessions, 0), max(sum.messages, 0), max(sum.bytes, 0), max(sum.listeners, 0)}
 	if sum == (shelved{}) {
 		delete(f.hours, hour)
 		return
@@ -83,7 +95,7 @@ func (f *shelf) sum(now time.Time) (all shelved) {
 
 // shelve counts the Session as one that is only in the Store.
 func (a *App) shelve(s *Session, orphan bool) {
-	what := shelved{sessions: 1, messages: int64(s.box.count), bytes: int64(s.box.bytes)}
+	what := shelved{sessions: 1, messages: int64(s.box.count), bytes: int64(s.box.bytes), listeners: a.listeners(s.subs)}
 	if orphan {
 		what.sessions = 0
 	}
@@ -92,7 +104,7 @@ func (a *App) shelve(s *Session, orphan bool) {
 
 // unshelve reverses shelve, once the Session's record has been read.
 func (a *App) unshelve(r *SessionRecord) {
-	what := shelved{sessions: 1}
+	what := shelved{sessions: 1, listeners: a.listeners(r.Subscriptions)}
 	if r.DropBefore == noSession {
 		what.sessions = 0
 	}

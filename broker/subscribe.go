@@ -127,7 +127,7 @@ func (l *lookup) subscribe(sub Subscribe, at int) error {
 		}
 	}
 	if begins {
-		end := s.app.logEnd.Load()
+		end := s.logStart()
 		s.more().log.begin(end)
 		s.app.broker.store.SetCursor(s.box.id, end)
 	}
@@ -182,6 +182,7 @@ func (s *Session) Unsubscribe(sc *Scratch, epoch uint64, filters []string, c Com
 // index adds a subscription to the App's index.
 func (s *Session) index(sub *Subscribe) {
 	s.app.index.Subscribe(sub.TopicFilter, groupMember{Subscriber: s, ID: sub.ID, Options: sub.Options})
+	s.joinWave(sub)
 }
 
 // unindex removes subscriptions from the App's index, and stops sending retained messages for them.

@@ -20,7 +20,7 @@ type Job struct {
 	To      To        `json:"to"`
 	Rate    int       `json:"rate" doc:"Devices a second."`
 	Window  string    `json:"window,omitempty" doc:"Part of the day in which the job sends."`
-	Devices int       `json:"devices" doc:"How many devices the message is for. For a group, they are counted when the job begins."`
+	Devices int       `json:"devices" doc:"How many devices the message is for. For a group, they are counted when the job begins. For a broadcast, the number follows the subscribers as they come and go."`
 	Done    int       `json:"done" doc:"Devices that have had their turn."`
 	Refused int       `json:"refused" doc:"Those of them that do not get the message. Its receipt says why."`
 	Created time.Time `json:"created"`
@@ -41,7 +41,7 @@ const (
 	JobPaused    JobStatus = "paused"    // it goes on when it is resumed
 	JobDone      JobStatus = "done"      // all devices have had their turn
 	JobCancelled JobStatus = "cancelled" // the other devices do not get the message
-	JobFailed    JobStatus = "failed"    // the disk has damaged its message
+	JobFailed    JobStatus = "failed"    // the disk has damaged its message, or a hook has rejected a broadcast
 )
 
 // Limits of jobs.
@@ -69,10 +69,10 @@ func (r *Request) checkPace(p *push) *Fault {
 	switch {
 	case r.Rate == 0 && r.Window == "":
 		return nil
-	case p.topic != "":
-		return fault(Wrong, field, "only for a group or a list of devices: a message to a topic, or to everybody, goes out at once")
+	case r.To.Topic != "":
+		return fault(Wrong, field, "only for a group or a list of devices, or for a broadcast: a message to a topic goes out at once")
 	case r.To.Device != "":
-		return fault(Wrong, field, "only for a group or a list of devices")
+		return fault(Wrong, field, "only for a group or a list of devices, or for a broadcast")
 	case err != nil:
 		return fault(Wrong, "window", "%v", err)
 	}
@@ -104,6 +104,8 @@ type jobRecord struct {
 	Devices int    `json:"devices,omitempty"`
 	Done    int    `json:"done,omitempty"`
 	Refused int    `json:"refused,omitempty"`
+	// Position takes the place of Cursor for a broadcast: see jobwave.go.
+	Position uint64 `json:"position,omitempty"`
 
 	NotBefore int64 `json:"not_before,omitempty"` // this and all others in ms since 1970; 0 means none
 	Started   int64 `json:"started,omitempty"`
@@ -117,6 +119,11 @@ type jobMessage struct {
 	QoS        byte   `json:"qos"`
 	TTL        int64  `json:"ttl,omitempty"`
 	Collapse   string `json:"collapse,omitempty"`
+}
+
+// message returns what the broker gets, but for the time at which it expires.
+func (m *jobMessage) message() broker.Message {
+	return broker.Message{Payload: m.Payload, Properties: m.Properties, QoS: broker.QoS(m.QoS)}
 }
 
 // Keys of what is stored. The names of a list of devices are stored in parts, so that one is in memory
@@ -181,15 +188,23 @@ func (s *Service) saveJob(app, id string, r *jobRecord, c broker.Commit) {
 	s.cfg.Store.SetValue(app, jobKey(id), encode(r), until, c)
 }
 
-// closeJob stores how a job has ended, and deletes what is no longer needed of it.
+// closeJob stores how a job has ended, and deletes what is no longer needed of it. It blocks while
+// it reads the numbers of the receipt.
 func (s *Service) closeJob(app, id string, r *jobRecord, c broker.Commit) {
+	key := pushKey{app, id}
+	o := &overview{To: r.To, Devices: max(r.Devices, r.Done), Job: true, Cancelled: r.State == JobCancelled && r.Done == 0, KeepTill: r.Ended + s.cfg.Keep.Milliseconds()}
+	s.counts.saving.Lock()
+	defer s.counts.saving.Unlock()
+	if old, f := s.overview(context.Background(), key); f != nil {
+		s.cfg.Log.Error("receipts_not_saved", "app", app, "id", id, "error", f)
+	} else if old != nil {
+		o.Counts = old.Counts
+	}
 	store := s.cfg.Store
 	tx := store.Begin()
 	defer store.End(tx)
 	s.saveJob(app, id, r, c)
-	s.addOverview(pushKey{app, id}, &overview{
-		To: r.To, Devices: max(r.Devices, r.Done), Job: true, Cancelled: r.State == JobCancelled && r.Done == 0, KeepTill: r.Ended + s.cfg.Keep.Milliseconds(),
-	}, nil)
+	s.addOverview(key, o, nil)
 	s.clearJob(app, id, r)
 }
 
@@ -198,7 +213,7 @@ func (s *Service) clearJob(app, id string, r *jobRecord) {
 	store := s.cfg.Store
 	store.SetValue(scheduleApp, queuePrefix(app)+id, nil, time.Time{}, nil)
 	store.SetValue(app, jobMessageKey(id), nil, time.Time{}, nil)
-	if r.To.Group == "" {
+	if r.To.Group == "" && !r.To.Broadcast {
 		for part := range (r.Devices + jobPage - 1) / jobPage {
 			store.SetValue(app, jobPartKey(id, part), nil, time.Time{}, nil)
 		}

@@ -553,7 +553,7 @@ func TestJobRequests(t *testing.T) {
 		for _, tt := range []struct {
 			body, field, reason string
 		}{
-			{`{"to":{"broadcast":true},"payload":"x","rate":10}`, "rate", "goes out at once"},
+			{`{"to":{"topic":"news"},"payload":"x","rate":10}`, "rate", "goes out at once"},
 			{`{"to":{"topic":"t"},"payload":"x","window":"09:00-20:00 UTC"}`, "window", "goes out at once"},
 			{`{"to":{"device":"a"},"payload":"x","rate":10}`, "rate", "only for a group"},
 			{`{"to":{"group":"lobby"},"payload":"x","rate":-1}`, "rate", "between 1 and 100000"},

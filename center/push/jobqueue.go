@@ -136,8 +136,16 @@ func (s *Service) abandon(q *jobQueue) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	s.saveJob(q.app, j.id, &j.record, nil) // someone may have paused it while the Store failed
+	q.dropLocked()
+}
+
+// dropLocked forgets the job that is being sent.
+func (q *jobQueue) dropLocked() {
+	if w := q.running.wave; w != nil {
+		w.Close()
+	}
+	close(q.running.left)
 	q.running = nil
-	close(j.left)
 }
 
 // advance does what is to be done now for the jobs of an App, and returns how long to wait for more.
@@ -176,6 +184,8 @@ func (s *Service) advance(ctx context.Context, q *jobQueue) (wait time.Duration,
 		return min(j.window.opens(now).Sub(now), time.Minute), nil // the machine's clock may be set meanwhile
 	case now.Before(j.due):
 		return j.due.Sub(now), nil
+	case j.wave != nil:
+		return 0, s.stepWave(q, j, rate, now)
 	case j.open >= maxOpen:
 		return idle, nil
 	}
@@ -194,8 +204,7 @@ func (s *Service) advance(ctx context.Context, q *jobQueue) (wait time.Duration,
 // leave ends the work on a job.
 func (s *Service) leave(q *jobQueue) {
 	q.mu.Lock()
-	close(q.running.left)
-	q.running = nil
+	q.dropLocked()
 	q.mu.Unlock()
 	q.wake()
 }

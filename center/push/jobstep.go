@@ -21,6 +21,7 @@ type job struct {
 	record  jobRecord // guarded by the mutex of the queue
 	message jobMessage
 	window  *window
+	wave    *broker.Wave // nil unless it is a broadcast
 
 	ahead  []string        // devices that are next; not more than jobPage
 	read   string          // the last one that was read of a group; or the key of the last part of a list
@@ -80,7 +81,20 @@ func (s *Service) prepare(ctx context.Context, q *jobQueue, j *job) *Fault {
 	if j.record.To.Group != "" {
 		j.read, j.last = j.record.Cursor, j.record.Cursor
 	}
+	if j.record.To.Broadcast {
+		if f := s.openWave(q, j); j.wave == nil {
+			return f
+		}
+	}
+	return s.markStarted(ctx, q, j)
+}
+
+// markStarted counts the devices of a job that begins. It blocks until the job's record is on disk.
+func (s *Service) markStarted(ctx context.Context, q *jobQueue, j *job) (f *Fault) {
 	devices, started := j.record.Devices, j.record.Started
+	if j.wave != nil {
+		devices = j.wave.Left()
+	}
 	if group := j.record.To.Group; group != "" && started == 0 {
 		f = s.loadAll(ctx, q.app, groupPrefix(group), "", func(broker.Value) bool {
 			devices++
@@ -178,7 +192,7 @@ func (s *Service) sendStep(q *jobQueue, j *job, rate int, now time.Time) *Fault 
 		st = j.take(max(1, rate/stepsASecond))
 		m := &j.message
 		st.id, st.barrier, st.app, st.collapse = j.id, newBarrier(), q.app, m.Collapse
-		st.message = broker.Message{Payload: m.Payload, Properties: m.Properties, QoS: broker.QoS(m.QoS)}
+		st.message = m.message()
 		if m.TTL > 0 {
 			st.message.Expires = now.Add(time.Duration(m.TTL) * time.Second)
 		}
@@ -194,11 +208,16 @@ func (s *Service) sendStep(q *jobQueue, j *job, rate int, now time.Time) *Fault 
 	}
 	st.barrier.finish()
 	j.flight, j.open = append(j.flight, st), j.open+len(st.devices)
+	j.spend(len(st.devices), rate, now)
+	return nil
+}
+
+// spend puts the next step off by the time that so many devices take.
+func (j *job) spend(devices, rate int, now time.Time) {
 	if now.Sub(j.due) > maxLag {
 		j.due = now
 	}
-	j.due = j.due.Add(time.Duration(len(st.devices)) * time.Second / time.Duration(rate))
-	return nil
+	j.due = j.due.Add(time.Duration(devices) * time.Second / time.Duration(rate))
 }
 
 // collect moves the cursor behind all steps that the broker has decided on.

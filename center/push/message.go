@@ -77,7 +77,7 @@ func (s *Service) Message(ctx context.Context, app, id, after string) (*Message,
 		m.Status = Withdrawn
 	case o.Refused:
 		m.Status = Refused
-	case o.DueAt > now, o.Job && after == "" && len(m.Recipients) == 0:
+	case o.DueAt > now, o.Job && after == "" && len(m.Recipients) == 0 && (m.Counts == nil || o.Devices == 0 && o.KeepTill == 0):
 		m.Status = Scheduled
 	}
 	return m, nil

@@ -25,8 +25,8 @@ type Request struct {
 	TTL            int64             `json:"ttl,omitempty" minimum:"0" maximum:"4294967295" doc:"Seconds after which a message that still waits expires. 0 means as late as the mailbox allows."`
 	Retain         bool              `json:"retain,omitempty" doc:"For a topic: keep the message for later subscribers."`
 	CollapseKey    string            `json:"collapse_key,omitempty" maxLength:"256" doc:"For devices: takes the place of the older message with the same key that still waits."`
-	Rate           int               `json:"rate,omitempty" minimum:"1" maximum:"100000" doc:"For a group or a list of devices: makes the push a job, which sends to that many devices a second."`
-	Window         string            `json:"window,omitempty" doc:"For a group or a list of devices: makes the push a job, which sends only in this part of the day, as in 09:00-20:00 Europe/Berlin."`
+	Rate           int               `json:"rate,omitempty" minimum:"1" maximum:"100000" doc:"For a broadcast, a group or a list of devices: makes the push a job, which sends to that many devices a second."`
+	Window         string            `json:"window,omitempty" doc:"For a broadcast, a group or a list of devices: makes the push a job, which sends only in this part of the day, as in 09:00-20:00 Europe/Berlin."`
 	NotBefore      string            `json:"not_before,omitempty" format:"date-time" doc:"Send the message at this time, at most 30 days ahead."`
 	ContentType    string            `json:"content_type,omitempty" maxLength:"256" doc:"MIME type of the payload, which clients with MQTT 5 get."`
 	Properties     map[string]string `json:"properties,omitempty" doc:"User Properties, which clients with MQTT 5 get."`

@@ -194,6 +194,8 @@ func (f *jobsFlags) print(out io.Writer, jobs ...push.Job) error {
 		}
 		if j.To.Group != "" {
 			to = fmt.Sprintf("group %q", j.To.Group)
+		} else if j.To.Broadcast {
+			to = "everybody"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", j.ID, j.Status, j.Done, j.Devices, j.Refused, j.Rate, clockTime(ends), to)
 	}

@@ -29,6 +29,7 @@ Examples:
   holdfast push --device a --device b -f menu.json --ttl 1h
   holdfast push --group lobby -m 'doors open'            see holdfast groups
   holdfast push --group lobby -m 'doors open' --rate 1000 --window 09:00-20:00
+  holdfast push --broadcast -m update --rate 1000        see holdfast jobs
   holdfast push --topic news -m hello                    everybody who subscribes to it
   holdfast push --device phone-7 -m 2:1 --collapse-key score
   holdfast push --device phone-7 -m wake --not-before 2030-01-01T07:00:00+01:00
