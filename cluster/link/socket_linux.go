@@ -1,0 +1,16 @@
+package link
+
+import (
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// limitSilence ends a connection whose output is not acknowledged. Otherwise TCP would try for a quarter of
+// an hour, with pauses that last long after the network is back.
+func limitSilence(_, _ string, c syscall.RawConn) error {
+	return c.Control(func(fd uintptr) {
+		// Some sandboxes lack the option. The services have time-outs of their own.
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(cutTimeout.Milliseconds()))
+	})
+}
