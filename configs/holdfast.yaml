@@ -90,6 +90,19 @@ webhooks: {}
 overload:
   mode: protect
 
+# Several nodes as one broker: see docs/cluster.md. Without listen this is a single node.
+cluster:
+  node: "" # the host name if empty
+  listen: "" # HOST:PORT for gossip; links use the next port
+  join: [] # HOST:PORT of the first nodes, this one included
+  advertise: ""
+  certs: "" # a directory from holdfast cluster certs
+  plain: false
+  name: holdfast
+  shards: 16
+  rebuild_after: 10m
+  move_rate: 64MiB
+
 # The operators' HTTP API: HOST:PORT, https://HOST:PORT or off.
 api: 127.0.0.1:8088
 # The host names under which clients may call it, besides addresses and localhost. Empty allows any name, except below /v1/ on a

@@ -8,8 +8,8 @@
 //
 // The name of a setting is its YAML path. Its environment variable is HOLDFAST_ and that path in
 // upper case, with an underscore for each dot: broker.max_inflight is HOLDFAST_BROKER_MAX_INFLIGHT.
-// Settings with a `usage` tag are flags as well, under the path with dashes. All three places
-// refuse a name that no setting has.
+// Settings with a `usage` tag are flags as well, under the path with dashes or the name in a
+// `flag` tag. All three places refuse a name that no setting has.
 //
 // docs/reference/configuration.md is generated from the comments and tags of [Config]. A setting with
 // the tag doc:"first" is among those at the top of the page, and one with example:"VALUE" has an
@@ -125,6 +125,53 @@ type Config struct {
 
 	// Overload says when the node counts as overloaded, and what it does then.
 	Overload Overload `yaml:"overload"`
+
+	// Cluster makes several nodes one broker. docs/cluster.md explains it.
+	Cluster Cluster `yaml:"cluster"`
+}
+
+// Cluster makes the node one of several that act as one broker.
+type Cluster struct {
+	// Node is this node's name: letters, digits, dots, dashes and underscores. Each node needs its
+	// own, and keeps it. Empty means the machine's host name.
+	Node string `yaml:"node" flag:"node" usage:"name of this node in its cluster (default: the host name)" example:"n1"`
+
+	// Listen is the HOST:PORT for gossip, by UDP and TCP. The links between nodes use the TCP port
+	// after it. Empty means a single node without a cluster.
+	Listen string `yaml:"listen" flag:"cluster" usage:"be a node of a cluster: HOST:PORT for gossip; links use the next port" example:"10.0.0.1:7946"`
+
+	// Join lists the HOST:PORT of nodes, one entry for each. A new cluster is formed when all of
+	// them run with the same list, which includes themselves. To join a cluster that exists, one
+	// of them must answer. Names are looked up at each attempt.
+	Join []string `yaml:"join" flag:"join" usage:"HOST:PORT of the cluster's first nodes, separated by commas" example:"[10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]"`
+
+	// Advertise is the HOST:PORT at which the other nodes reach this one. Empty means cluster.listen.
+	// It is needed if that is every address of the machine.
+	Advertise string `yaml:"advertise" usage:"HOST:PORT at which other nodes reach this one, if it is not that of --cluster" example:"n1.example:7946"`
+
+	// Certs is a directory that `holdfast cluster certs` has made for this node, with ca.pem,
+	// node.pem, node-key.pem and gossip.key. It is needed unless cluster.listen is a loopback
+	// address. Certificates are read again when they change.
+	Certs string `yaml:"certs" usage:"directory with this node's files from 'holdfast cluster certs'" example:"/etc/holdfast/cluster"`
+
+	// Plain permits a cluster without certificates on other addresses than loopback. Whoever can
+	// reach its ports can then read and change everything.
+	Plain bool `yaml:"plain" usage:"permit a cluster without certificates on a network"`
+
+	// Name keeps clusters apart: nodes with different names refuse each other.
+	Name string `yaml:"name" usage:"name of the cluster, the same on all its nodes"`
+
+	// Shards is the number of parts into which Sessions are divided, from 1 to 64. It must be the
+	// same on all nodes, and cannot change once the cluster is formed.
+	Shards int `yaml:"shards"`
+
+	// RebuildAfter is how long a node may be down before its copies are made anew on other nodes,
+	// if there are some that have none of that shard. At least 1s.
+	RebuildAfter time.Duration `yaml:"rebuild_after"`
+
+	// MoveRate is how many bytes a second this node sends to nodes that need a whole copy of a
+	// shard. At least 1MiB.
+	MoveRate Size `yaml:"move_rate"`
 }
 
 // TLS names the files that all TLS listeners use. They are read again when they change.
@@ -582,6 +629,7 @@ func Default() *Config {
 		Apps:      Apps{},
 		Webhooks:  Webhooks{},
 		Auth:      Auth{HTTPTimeout: 2 * time.Second, FailuresExempt: []string{}, ForbiddenPublish: Refuse},
+		Cluster:   defaultCluster(),
 		Overload: Overload{
 			Mode:       Protect,
 			LoopLag:    "250ms 1s 4s",

@@ -42,6 +42,7 @@ func TestGoodFiles(t *testing.T) {
 				LogMessages: 9, LogBytes: 3 << 20,
 			},
 			Push:     Push{KeepReceipts: 2 * time.Hour, MaxReceipts: 2000, KeyRequests: 3, GroupTopics: true},
+			Cluster:  defaultCluster(),
 			Overload: Overload{Mode: Watch, LoopLag: "10ms 20ms 30ms", Memory: Off, CommitTime: "1s 2s 3s", Quiet: time.Minute},
 		},
 	}

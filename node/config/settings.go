@@ -12,6 +12,7 @@ import (
 type setting struct {
 	name    string // the YAML path: broker.max_inflight
 	usage   string // one line for --help; "" for a setting without a flag
+	short   string // the name of its flag; "" if that follows from the path
 	doc     string // its place in the manual: first, hidden, or "" for the rest
 	example string // a value in YAML, for the manual; "" for none
 	value   reflect.Value
@@ -28,6 +29,9 @@ func (s setting) env() string {
 }
 
 func (s setting) flag() string {
+	if s.short != "" {
+		return s.short
+	}
 	return strings.ReplaceAll(strings.ReplaceAll(s.name, "_", "-"), ".", "-")
 }
 
@@ -43,7 +47,7 @@ func appendSettings(out []setting, prefix string, v reflect.Value) []setting {
 			continue
 		}
 		tag := field.Tag
-		out = append(out, setting{name: name, usage: tag.Get("usage"), doc: tag.Get("doc"), example: tag.Get("example"), value: v.Field(i)})
+		out = append(out, setting{name: name, usage: tag.Get("usage"), short: tag.Get("flag"), doc: tag.Get("doc"), example: tag.Get("example"), value: v.Field(i)})
 	}
 	return out
 }

@@ -42,6 +42,7 @@ func (c *Config) Validate() error {
 	c.Apps.check(&f, c.Broker.MaxPacketSize)
 	c.Webhooks.check(&f)
 	c.Overload.check(&f)
+	c.Cluster.check(&f, c.Data)
 	if c.Data == "" {
 		f.add("data", "name a directory, or \"memory\" (Sessions and messages end with the process)")
 	}
