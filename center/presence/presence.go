@@ -42,6 +42,7 @@ type Watcher struct {
 	broker *broker.Broker // set by Start
 	stop   context.CancelFunc
 	work   sync.WaitGroup
+	lost   uint64 // events that catchUp has made up for; only for run
 
 	mu      sync.Mutex
 	clients map[broker.SessionKey]*client
@@ -54,6 +55,8 @@ type client struct {
 	online  bool      // this was published last
 	changed time.Time // when it connected or left
 	queued  bool      // it is in due
+	awaited bool      // it was online before the restart, and still has time to come back
+	seen    bool      // for catchUp
 }
 
 // check is when to look at a client.
@@ -130,13 +133,17 @@ func (w *Watcher) Close() {
 
 // run looks at clients when it is time, until ctx ends.
 func (w *Watcher) run(ctx context.Context) {
-	for ctx.Err() == nil {
+	for caughtUp := time.Now(); ctx.Err() == nil; {
+		if time.Since(caughtUp) >= catchUpEvery {
+			w.catchUp(ctx)
+			caughtUp = time.Now()
+		}
 		next, wait := w.next()
 		if wait == 0 {
 			w.look(next)
 			continue
 		}
-		t := time.NewTimer(wait)
+		t := time.NewTimer(min(wait, catchUpEvery-time.Since(caughtUp)))
 		select {
 		case <-t.C:
 		case <-w.wake:
@@ -227,7 +234,7 @@ func (w *Watcher) remember(ctx context.Context) {
 		}
 		if p.err != nil {
 			w.log.Error("presence_unreadable", "error", fmt.Errorf("read who was online: %w", p.err))
-			return
+			break
 		}
 		w.mu.Lock()
 		for _, v := range p.values {
@@ -238,7 +245,7 @@ func (w *Watcher) remember(ctx context.Context) {
 			if w.clients[key] == nil {
 				w.clients[key] = new(client)
 			}
-			w.clients[key].online = true
+			w.clients[key].online, w.clients[key].awaited = true, true
 		}
 		w.mu.Unlock()
 		more = p.more && len(p.values) > 0
@@ -254,6 +261,7 @@ func (w *Watcher) remember(ctx context.Context) {
 	defer w.mu.Unlock()
 	for _, key := range old {
 		if c := w.clients[key]; c != nil {
+			c.awaited = false
 			w.enqueue(key, c)
 		}
 	}
