@@ -5,17 +5,14 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"slices"
-	"sync"
+	"maps"
 	"time"
 )
 
-// ledger remembers the Sessions of the rules, so that a rule that was changed or removed leaves nothing
+// ledger remembers the Sessions of the rules, so that a rule that was removed leaves nothing
 // behind that collects messages.
 type ledger struct {
-	store values
-
-	mu      sync.Mutex
+	store   values
 	entries map[string]entry // by the rule's name
 }
 
@@ -23,8 +20,7 @@ type ledger struct {
 type entry struct {
 	App string `json:"app"`
 	// ClientID ends with random text, so that no device can take the Session.
-	ClientID string   `json:"client_id"`
-	Topics   []string `json:"topics"` // all that the Session may subscribe to
+	ClientID string `json:"client_id"`
 }
 
 // The ledger is a single value, which belongs to the node.
@@ -45,55 +41,32 @@ func (l *ledger) load(ctx context.Context, store values) error {
 	return nil
 }
 
-// enter tells the senders their Client Identifiers and what they no longer subscribe to, and returns the
-// Sessions that nobody needs any more.
-func (l *ledger) enter(ctx context.Context, senders []*sender) (left []entry, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	old := l.entries
-	if len(old)+len(senders) == 0 {
+// enter gives each rule a Client Identifier, and returns the Sessions that nobody needs any more. If it
+// returns an error, the entries stay as they were.
+func (l *ledger) enter(ctx context.Context, rules []Rule) (left []entry, err error) {
+	next := make(map[string]entry)
+	for _, r := range rules {
+		e := l.entries[r.Name]
+		if e.App != r.App {
+			e = entry{App: r.App, ClientID: "webhook:" + r.Name + ":" + rand.Text()}
+		}
+		next[r.Name] = e
+	}
+	if maps.Equal(next, l.entries) { // so that a node with a full disk starts
 		return nil, nil
 	}
-	l.entries = make(map[string]entry)
-	for _, s := range senders {
-		e, ok := old[s.rule.Name]
-		if ok && e.App == s.rule.App {
-			delete(old, s.rule.Name)
-		} else {
-			e = entry{App: s.rule.App, ClientID: "webhook:" + s.rule.Name + ":" + rand.Text()}
-		}
-		for _, filter := range e.Topics {
-			if !slices.Contains(s.rule.Topics, filter) {
-				s.leave = append(s.leave, filter)
-			}
-		}
-		e.Topics = slices.Concat(s.rule.Topics, s.leave)
-		s.clientID, l.entries[s.rule.Name] = e.ClientID, e
-	}
-	for _, e := range old {
-		left = append(left, e)
-	}
-	return left, l.save(ctx)
-}
-
-// settle notes that a rule's Session subscribes to the rule's topics only.
-func (l *ledger) settle(ctx context.Context, r *Rule) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	e := l.entries[r.Name]
-	e.Topics = r.Topics
-	l.entries[r.Name] = e
-	return l.save(ctx)
-}
-
-// save writes the ledger. mu must be held.
-func (l *ledger) save(ctx context.Context) error {
-	text, err := json.Marshal(l.entries)
+	text, err := json.Marshal(next)
 	if err == nil {
 		err = l.store.set(ctx, ledgerApp, ledgerKey, text, time.Time{})
 	}
 	if err != nil {
-		return fmt.Errorf("store the Sessions of webhooks: %w", err)
+		return nil, fmt.Errorf("store the Sessions of webhooks: %w", err)
 	}
-	return nil
+	for name, e := range l.entries {
+		if next[name] != e {
+			left = append(left, e)
+		}
+	}
+	l.entries = next
+	return left, nil
 }

@@ -8,14 +8,14 @@ func (s *Service) Measure(set *metric.Set) {
 	failures := set.Counter("webhook_failures_total", "Requests of webhooks that the product did not take, and other failures.", "webhook")
 	working := set.Gauge("webhook_working", "Whether the latest request of a webhook was taken: 1 or 0.", "webhook")
 	dead := set.Gauge("webhook_dead_letters", "Messages that the product has not taken and that wait for an operator.", "webhook")
-	for _, own := range s.senders {
+	for _, own := range *s.senders.Load() {
 		own.letters.mu.Lock()
 		lost := own.letters.lost
 		own.letters.mu.Unlock()
 		own.mu.Lock()
 		st := own.state
 		own.mu.Unlock()
-		name := own.rule.Name
+		name := own.rule().Name
 		messages.Count(st.taken, name, "taken")
 		messages.Count(st.died, name, "dead")
 		messages.Count(st.lost+lost, name, "lost")

@@ -39,6 +39,10 @@ type pace struct {
 	strikes  int // failures in a row that the first message may have caused
 	failures int // requests in a row that failed
 	deaths   int // dead letters in a row
+
+	// limit is the time after which a request with several messages timed out. While it is not 0, requests
+	// grow only as far as the product is likely to answer in time.
+	limit time.Duration
 }
 
 // batch returns how many messages the next request may have.
@@ -49,11 +53,25 @@ func (p *pace) batch() int {
 	return p.size
 }
 
+// inTime returns how many messages the product is likely to take in time.
+func (p *pace) inTime() int {
+	if p.limit == 0 {
+		return maxBatch
+	}
+	return p.batch()
+}
+
 // judge returns what to do after a request with n messages, and how long to wait before the next.
-func (p *pace) judge(v verdict, n int) (step, time.Duration) {
-	switch v {
+func (p *pace) judge(a *answer, n int) (step, time.Duration) {
+	switch {
+	case a.late && n > 1:
+		p.limit = a.took
+	case a.late:
+		p.limit = 0 // the size was not the cause
+	}
+	switch a.verdict {
 	case taken:
-		*p = pace{size: min(2*max(p.batch(), n), maxBatch)}
+		p.grow(n, a.took)
 		return goOn, 0
 	case refused:
 		if n > 1 {
@@ -71,8 +89,22 @@ func (p *pace) judge(v verdict, n int) (step, time.Duration) {
 	case away:
 		p.failures++
 		p.size = n // so that the request stays the same
+		if a.late {
+			p.size = max(n/2, 1)
+		}
 	}
 	return repeat, pause(p.failures)
+}
+
+// grow forgets the failures and allows larger requests, after the product has taken n messages.
+func (p *pace) grow(n int, took time.Duration) {
+	size := p.batch()
+	next := pace{size: min(2*max(size, n), maxBatch)}
+	fits := p.limit * 3 / 4 * time.Duration(n) / max(took, 1) // messages, with time to spare
+	if p.limit > 0 && fits < maxBatch {
+		next.size, next.limit = min(next.size, max(size, int(fits))), p.limit
+	}
+	*p = next
 }
 
 // die counts a dead letter. If all messages are refused, the fault is probably not theirs. Then the rest

@@ -50,11 +50,11 @@ func (p *passing) notify(wake func()) bool {
 	return len(p.waiting) == 0
 }
 
-// next returns the oldest messages, and forgets them.
-func (p *passing) next() []pull.Message {
+// next returns the oldest messages up to a limit, and forgets them.
+func (p *passing) next(limit int) []pull.Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := min(len(p.waiting), maxBatch)
+	n := min(len(p.waiting), limit)
 	page := slices.Clone(p.waiting[:n])
 	p.waiting = slices.Delete(p.waiting, 0, n) // so that nothing refers to what was posted
 	for i := range page {

@@ -34,6 +34,8 @@ type answer struct {
 	verdict verdict
 	err     error         // nil if the messages were taken; it contains no URL
 	after   time.Duration // how long the product wants to be left alone; 0 if it does not say
+	took    time.Duration // from the request to its end
+	late    bool          // the product needed more time than it had
 	body    []byte        // only if the messages were taken
 	lost    string        // why there is no body although the messages were taken
 }
@@ -62,7 +64,7 @@ func (s *Service) post(ctx context.Context, r *Rule, id string, body []byte) ans
 		return unanswered(err, reached.Load())
 	}
 	defer response.Body.Close() // a rest that was not read closes the connection
-	a := answer{verdict: judge(response.StatusCode)}
+	a := answer{verdict: judge(response.StatusCode), late: response.StatusCode == http.StatusGatewayTimeout}
 	if a.verdict != taken {
 		a.err = fmt.Errorf("the product answers %d", response.StatusCode)
 		seconds, err := strconv.Atoi(response.Header.Get("Retry-After"))
@@ -90,6 +92,7 @@ func unanswered(err error, reached bool) answer {
 		err = u.Err // the URL may contain a secret
 	}
 	a := answer{verdict: failed, err: fmt.Errorf("the product has not answered: %w", err)}
+	a.late = reached && errors.Is(err, context.DeadlineExceeded)
 	if !reached {
 		a.verdict = away
 	}

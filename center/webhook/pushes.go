@@ -46,7 +46,7 @@ func (s *sender) carryOut(ctx context.Context, answer []byte) {
 		requests = append(requests, r)
 	}
 	if len(requests) > 0 {
-		for _, o := range s.cfg.Push.Send(ctx, s.rule.App, 0, requests...) {
+		for _, o := range s.cfg.Push.Send(ctx, s.rule().App, 0, requests...) {
 			if o.Fault != nil {
 				err = errors.Join(err, o.Fault)
 			}
@@ -63,6 +63,6 @@ func (s *sender) complain(err error) {
 	defer s.mu.Unlock()
 	if now := time.Now(); now.Sub(s.state.complained) >= time.Minute {
 		s.state.complained = now
-		s.cfg.Log.Warn("webhook_answer_refused", "webhook", s.rule.Name, "error", err)
+		s.cfg.Log.Warn("webhook_answer_refused", "webhook", s.rule().Name, "error", err)
 	}
 }

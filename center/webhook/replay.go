@@ -61,9 +61,9 @@ func (s *sender) postLetters(ctx context.Context, page []Letter) answer {
 	for i := range page {
 		all[i] = page[i].Message
 	}
-	body, err := json.Marshal(request{s.rule.Name, s.rule.App, all})
+	body, err := json.Marshal(request{s.rule().Name, s.rule().App, all})
 	if err != nil {
 		return answer{verdict: refused, err: err}
 	}
-	return s.post(ctx, s.rule, s.newName(), body)
+	return s.post(ctx, s.rule(), s.newName(), body)
 }

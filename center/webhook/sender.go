@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
@@ -23,13 +25,15 @@ const owner = "webhook"
 // sender posts the messages of one rule.
 type sender struct {
 	*Service
-	rule     *Rule
+	current  atomic.Pointer[Rule]
 	clientID string
 	letters  *letters
 	passing  passing
 
-	// Only for run.
-	leave    []string   // Topic Filters that the Session has yet to leave
+	cancel context.CancelFunc // ends run; guarded by Service.changing
+	work   sync.WaitGroup
+
+	// Only for run, and for start before it.
 	pace     pace       // of the mailbox
 	after    broker.Seq // the product has all up to this message
 	settled  broker.Seq // and the broker knows that it has these
@@ -54,18 +58,28 @@ type state struct {
 	failures   uint64    // requests
 }
 
-func newSender(s *Service, r *Rule) *sender {
-	return &sender{Service: s, rule: r, letters: newLetters(s.store, r.App, r.Name)}
+// rule returns the rule as it is now. Its name and App never change.
+func (s *sender) rule() *Rule { return s.current.Load() }
+
+// request returns a request for one message of the mailbox.
+func (s *sender) request() *pull.Request {
+	return &pull.Request{App: s.rule().App, ClientID: s.clientID, Owner: owner, Internal: true, Limit: 1, Topics: s.rule().Topics}
 }
 
 // open makes the Session, and brings its subscriptions up to date.
 func (s *sender) open(ctx context.Context) error {
-	_, _, err := s.reader.Fetch(ctx, &pull.Request{App: s.rule.App, ClientID: s.clientID, Owner: owner, Limit: 1, Topics: s.rule.Topics, Leave: s.leave})
-	if err != nil || len(s.leave) == 0 {
-		return err
+	q := s.request()
+	has, err := s.broker.SubscriptionsOf(ctx, broker.SessionKey{App: q.App, ClientID: q.ClientID})
+	if err != nil {
+		return fmt.Errorf("read the subscriptions: %w", err)
 	}
-	s.leave = nil
-	return s.ledger.settle(ctx, s.rule)
+	for _, sub := range has {
+		if !slices.Contains(q.Topics, sub.TopicFilter) {
+			q.Leave = append(q.Leave, sub.TopicFilter)
+		}
+	}
+	_, _, err = s.reader.Fetch(ctx, q)
+	return err
 }
 
 // run posts messages until ctx ends.
@@ -75,7 +89,7 @@ func (s *sender) run(ctx context.Context) {
 		if err == nil {
 			err = s.open(ctx)
 		}
-		if err == nil {
+		if err == nil || ctx.Err() != nil {
 			break
 		}
 		s.fails(err)
@@ -91,7 +105,7 @@ func (s *sender) run(ctx context.Context) {
 		case len(messages) > 0:
 			s.deliver(ctx, messages)
 		}
-		if passing := s.passing.next(); len(passing) > 0 && ctx.Err() == nil {
+		if passing := s.passing.next(s.pace.inTime()); len(passing) > 0 && ctx.Err() == nil {
 			s.pass(ctx, passing)
 		}
 	}
@@ -108,8 +122,9 @@ func (s *sender) settle(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	// An error: the product gets the messages again.
-	_, _, _ = s.reader.Fetch(ctx, &pull.Request{App: s.rule.App, ClientID: s.clientID, Owner: owner, Limit: 1, After: s.after})
+	q := s.request()
+	q.After = s.after
+	_, _, _ = s.reader.Fetch(ctx, q) // an error: the product gets the messages again
 }
 
 // pause waits before the next request.
@@ -134,7 +149,7 @@ func (s *sender) listen(ctx context.Context) {
 			return
 		}
 	}
-	l, err := s.reader.Listen(ctx, s.rule.App, s.clientID+":0", s.rule.Topics, s.passing.take)
+	l, err := s.reader.Listen(ctx, s.rule().App, s.clientID+":0", s.rule().Topics, s.passing.take)
 	if err != nil {
 		l = nil // the next round tries again
 	}
@@ -143,7 +158,8 @@ func (s *sender) listen(ctx context.Context) {
 
 // fetch returns the next messages of the mailbox. It blocks until there are some, or others with QoS 0.
 func (s *sender) fetch(ctx context.Context) ([]pull.Message, error) {
-	q := &pull.Request{App: s.rule.App, ClientID: s.clientID, Owner: owner, Limit: s.pace.batch(), After: s.after, Topics: s.rule.Topics}
+	q := s.request()
+	q.Limit, q.After = s.pace.batch(), s.after
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if s.passing.notify(cancel) {
@@ -179,7 +195,7 @@ func (s *sender) deliver(ctx context.Context, messages []pull.Message) {
 	if a.err != nil && ctx.Err() != nil {
 		return
 	}
-	next, wait := s.pace.judge(a.verdict, len(messages))
+	next, wait := s.pace.judge(&a, len(messages))
 	switch next {
 	case goOn:
 		s.after = max(s.after, last)
@@ -207,11 +223,11 @@ func (s *sender) name(messages []pull.Message) (id string, last broker.Seq) {
 	if last == 0 {
 		return s.newName(), 0
 	}
-	return fmt.Sprintf("%s_%d_%d", s.rule.Name, first, last), last
+	return fmt.Sprintf("%s_%d_%d", s.rule().Name, first, last), last
 }
 
 // newName returns an ID that no other request has.
-func (s *sender) newName() string { return s.rule.Name + "_" + rand.Text() }
+func (s *sender) newName() string { return s.rule().Name + "_" + rand.Text() }
 
 // pass posts messages with QoS 0, once.
 func (s *sender) pass(ctx context.Context, messages []pull.Message) {
@@ -229,11 +245,13 @@ func (s *sender) pass(ctx context.Context, messages []pull.Message) {
 
 // try posts messages, and counts the result.
 func (s *sender) try(ctx context.Context, id string, messages []pull.Message) answer {
-	body, err := s.encode(s.rule, messages)
+	body, err := s.encode(s.rule(), messages)
 	if err != nil {
 		return answer{verdict: refused, err: fmt.Errorf("encode messages: %w", err)}
 	}
-	a := s.post(ctx, s.rule, id, body)
+	began := time.Now()
+	a := s.post(ctx, s.rule(), id, body)
+	a.took = time.Since(began)
 	switch {
 	case a.err == nil:
 		s.works(len(messages))
@@ -264,7 +282,7 @@ func (s *sender) bury(ctx context.Context, m *pull.Message, why error) error {
 	s.state.died++
 	if now := time.Now(); now.Sub(s.state.told) >= time.Minute {
 		s.state.told = now
-		s.cfg.Log.Warn("webhook_dead_letter", "webhook", s.rule.Name, "topic", m.Topic, "error", why)
+		s.cfg.Log.Warn("webhook_dead_letter", "webhook", s.rule().Name, "topic", m.Topic, "error", why)
 	}
 	return nil
 }
@@ -275,7 +293,7 @@ func (s *sender) fails(err error) {
 	defer s.mu.Unlock()
 	if s.state.err == nil {
 		s.state.since = time.Now()
-		s.cfg.Log.Warn("webhook_fails", "webhook", s.rule.Name, "error", err)
+		s.cfg.Log.Warn("webhook_fails", "webhook", s.rule().Name, "error", err)
 	}
 	s.state.err = err
 	s.state.failures++
@@ -286,7 +304,7 @@ func (s *sender) works(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state.err != nil {
-		s.cfg.Log.Info("webhook_works_again", "webhook", s.rule.Name, "took", time.Since(s.state.since))
+		s.cfg.Log.Info("webhook_works_again", "webhook", s.rule().Name, "took", time.Since(s.state.since))
 	}
 	s.state.err, s.state.lastTaken = nil, time.Now()
 	s.state.taken += uint64(n)
@@ -297,7 +315,7 @@ func (s *sender) status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := Status{
-		Name: s.rule.Name, App: s.rule.App, URL: shown(s.rule.URL), Topics: s.rule.Topics,
+		Name: s.rule().Name, App: s.rule().App, URL: shown(s.rule().URL), Topics: s.rule().Topics,
 		Working: s.state.err == nil, Taken: s.state.taken, DeadLetters: s.letters.count(),
 	}
 	if err := s.state.err; err != nil {

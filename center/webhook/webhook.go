@@ -7,9 +7,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
@@ -55,14 +54,12 @@ type Service struct {
 	broker  *broker.Broker
 	reader  *pull.Reader
 	client  *http.Client
-	ledger  ledger
-	senders []*sender // in the order of their names
-	stop    context.CancelFunc
-	work    sync.WaitGroup
-}
+	senders atomic.Pointer[[]*sender] // in the order of their names; replaced under changing
 
-// startTimeout is how long Start waits for the Store.
-const startTimeout = 30 * time.Second
+	changing sync.Mutex // guards the rest
+	ledger   ledger
+	closed   bool
+}
 
 // Start begins to post what is published in b. When it returns, nothing is missed any more. It blocks
 // while it reads the Store. Call Close before b is closed.
@@ -74,54 +71,35 @@ func Start(b *broker.Broker, c Config) (*Service, error) {
 		cfg: c, store: values{c.Store}, broker: b, reader: pull.New(b),
 		client: &http.Client{Transport: c.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	}
-	starting, cancel := context.WithTimeout(context.Background(), startTimeout)
+	starting, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
 	if err := s.ledger.load(starting, s.store); err != nil {
 		return nil, err
 	}
-	for i := range c.Rules {
-		b.App(c.Rules[i].App).NamePublishers()
-		s.senders = append(s.senders, newSender(s, &c.Rules[i]))
-	}
-	slices.SortFunc(s.senders, func(a, b *sender) int { return strings.Compare(a.rule.Name, b.rule.Name) })
-	left, err := s.ledger.enter(starting, s.senders)
-	if err != nil {
+	s.senders.Store(new([]*sender))
+	if err := s.SetRules(c.Rules); err != nil {
 		return nil, err
 	}
-	running, stop := context.WithCancel(context.Background())
-	s.stop = stop
-	for _, own := range s.senders {
-		if err := own.open(starting); err != nil {
-			own.fails(err) // run tries again
-		}
-		s.work.Go(func() { own.run(running) })
-	}
-	s.work.Go(func() { s.end(running, left) })
 	return s, nil
-}
-
-// end ends the Sessions of rules that are no longer there.
-func (s *Service) end(ctx context.Context, left []entry) {
-	for _, e := range left {
-		s.broker.App(e.App) // it may have had no client yet
-		err := s.broker.EndSession(ctx, e.App, e.ClientID)
-		if err != nil && !errors.Is(err, broker.ErrNoSession) {
-			s.cfg.Log.Debug("webhook_not_ended", "error", err) // it expires
-		}
-	}
 }
 
 // Close stops posting. A request under way is broken off, and made again after the next start.
 func (s *Service) Close() {
-	s.stop()
-	s.work.Wait()
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	s.closed = true
+	var all sync.WaitGroup
+	for _, own := range *s.senders.Load() {
+		all.Go(own.stop)
+	}
+	all.Wait()
 	s.client.CloseIdleConnections()
 }
 
 // find returns the sender of a rule, or nil.
 func (s *Service) find(app, name string) *sender {
-	for _, own := range s.senders {
-		if own.rule.Name == name && own.rule.App == app {
+	for _, own := range *s.senders.Load() {
+		if own.rule().Name == name && own.rule().App == app {
 			return own
 		}
 	}
@@ -146,8 +124,8 @@ type Status struct {
 // List describes the rules of an App.
 func (s *Service) List(app string) []Status {
 	list := []Status{}
-	for _, own := range s.senders {
-		if own.rule.App == app {
+	for _, own := range *s.senders.Load() {
+		if own.rule().App == app {
 			list = append(list, own.status())
 		}
 	}

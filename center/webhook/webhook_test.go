@@ -92,6 +92,7 @@ func (p *product) taken() string {
 type harness struct {
 	t       *testing.T
 	store   *memory.Store
+	config  broker.Config
 	broker  *broker.Broker
 	service *Service
 	product *product
@@ -117,7 +118,8 @@ func start(t *testing.T, rules ...Rule) *harness {
 // run starts broker and webhooks with what is in the Store.
 func (h *harness) run(rules ...Rule) {
 	h.t.Helper()
-	h.broker = broker.New(broker.Config{Store: h.store})
+	h.config.Store = h.store
+	h.broker = broker.New(h.config)
 	if err := h.broker.Restore(nil); err != nil {
 		h.t.Fatal(err)
 	}
