@@ -8,6 +8,7 @@
 //	GET  /v1/clients        a ClientList as JSON
 //	POST /v1/clients/kick   ends the connection of a client; the response is a Kicked
 //	GET  /v1/clients/ID/messages  gives a program the messages of a client
+//	GET  /v1/clients/ID/trace  a Trace as JSON; …/subscriptions lists those of the client
 //	POST /v1/clients/ID/rpc  sends a request to a device, and waits for its answer
 //	POST /v1/push           sends a message; /v1/push/batch sends up to 1,000
 //	GET  /v1/messages/ID    says what has become of it; DELETE withdraws it
@@ -99,6 +100,7 @@ type Server struct {
 	needKeys  bool
 
 	stores   storeAPI
+	traces   traces
 	clients  atomic.Pointer[Clients]
 	pushes   atomic.Pointer[push.Service]
 	keys     atomic.Pointer[apikey.Keys]
@@ -190,6 +192,7 @@ func (s *Server) routes(c Config) http.Handler {
 	}
 	s.storeRoutes(mux)
 	s.clientRoutes(mux)
+	s.traceRoutes(mux)
 	s.pushRoutes(mux)
 	s.jobRoutes(mux)
 	s.pullRoutes(mux)

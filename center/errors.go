@@ -43,6 +43,7 @@ var (
 	errFull         = Error{42901, http.StatusTooManyRequests, "there is no room for the message", errorLink, ""}
 	errFetches      = Error{42902, http.StatusTooManyRequests, "too many requests are waiting for messages", errorLink, ""}
 	errKeyBusy      = Error{42903, http.StatusTooManyRequests, "the key makes too many requests", errorLink, ""}
+	errTraces       = Error{42904, http.StatusTooManyRequests, "too many clients are traced: a trace ends a minute after its last request", errorLink, ""}
 	errStore        = Error{50001, http.StatusInternalServerError, "the store has failed", errorLink, ""}
 	errStarting     = Error{50301, http.StatusServiceUnavailable, "starting: listeners are not up yet", errorLink, ""}
 	errDraining     = Error{50302, http.StatusServiceUnavailable, "draining: the process is about to end", errorLink, ""}
@@ -53,7 +54,7 @@ var (
 // catalogue lists every Error that this package sends.
 var catalogue = []Error{
 	errParameter, errMalformed, errUnknownField, errMissingField, errWrongField, errNoKey, errForeign, errRejected, errWrongKey, errNotFound, errNoStore, errNotConnected,
-	errNoApp, errNoSession, errNoMessage, errNoPush, errDeaf, errMethod, errBusy, errConflict, errOccupied, errTooLarge, errFull, errFetches, errKeyBusy, errStore, errStarting, errDraining, errOverload, errNoAnswer,
+	errNoApp, errNoSession, errNoMessage, errNoPush, errDeaf, errMethod, errBusy, errConflict, errOccupied, errTooLarge, errFull, errFetches, errKeyBusy, errTraces, errStore, errStarting, errDraining, errOverload, errNoAnswer,
 }
 
 func writeError(w http.ResponseWriter, e Error) { writeJSON(w, e.Status, e) }

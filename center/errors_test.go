@@ -37,6 +37,7 @@ var explanations = map[int]struct{ meaning, remedy string }{
 	42901: {"the device's mailbox is full, or the node has no room", "try again later. A device that never comes back keeps its mailbox full: give messages a `ttl`"},
 	42902: {"64 requests are waiting for messages of clients", "wait for less than a minute, or fetch the messages of several topics with one request"},
 	42903: {"the [key](../push.md#keys) makes too many requests a second, or at a time", "try again after the seconds in the header `Retry-After`, and send several pushes in one request"},
+	42904: {"16 clients of the App, or 64 of the node, are [traced](../operations.md#to-trace-a-client)", "close a trace, and wait for a minute"},
 	50001: {"the store has failed. The message says why", "look at the [log](log.md#stored-data)"},
 	50301: {"the node is starting: it is still reading what is stored, or its listeners are not open yet", "ask again"},
 	50302: {"the process is about to end", "use another node"},

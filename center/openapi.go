@@ -216,6 +216,21 @@ var routeTable = []openapi.Route{
 		Answer: ClientList{}, Errors: problems(errParameter, errNotFound),
 	},
 	{
+		Method: "GET", Path: "/v1/clients/{id}/subscriptions", Doc: "Lists the subscriptions of a client.",
+		Scopes: []string{"read"}, Params: []openapi.Param{aDevice, ofApp},
+		Answer: subscriptionList{}, Errors: problems(errParameter, errNotFound, errStore),
+	},
+	{
+		Method: "GET", Path: "/v1/clients/{id}/trace", Doc: "Says what happens to a client. The trace begins with the first request, and ends a minute after the last.",
+		Scopes: []string{"read"},
+		Params: []openapi.Param{
+			aDevice, ofApp,
+			{Name: "after", Doc: "The value of next in the answer before.", Schema: openapi.Schema{Type: "integer", Minimum: 0}},
+			{Name: "wait", Doc: "How long to wait for an event if there is none: 60s at most.", Example: "30s"},
+		},
+		Answer: Trace{}, Errors: problems(errParameter, errNotFound, errFetches, errTraces),
+	},
+	{
 		Method: "POST", Path: "/v1/clients/kick", Doc: "Ends the connection of a client.",
 		Scopes: []string{"admin"},
 		Params: []openapi.Param{

@@ -74,11 +74,23 @@ func (c *console) client(w http.ResponseWriter, r *http.Request) {
 	}
 	for i := range list.Clients {
 		if k := &list.Clients[i]; k.ClientID == id && (app == "" || k.App == app) {
-			c.show(w, r, http.StatusOK, "client", page{Title: "Client " + id, Data: k})
+			c.showClient(w, r, k)
 			return
 		}
 	}
 	c.fail(w, r, &apiError{Status: http.StatusNotFound, Message: "No client has the Client Identifier " + id + "."})
+}
+
+// showClient shows a client with its subscriptions. If they can't be read, the rest is still of use.
+func (c *console) showClient(w http.ResponseWriter, r *http.Request, k *client) {
+	var list struct {
+		Subscriptions []struct {
+			TopicFilter string `json:"topic_filter"`
+			QoS         int    `json:"qos"`
+		} `json:"subscriptions"`
+	}
+	err := c.ask(r, http.MethodGet, clientPath(k.ClientID)+"/subscriptions", url.Values{"app": {k.App}}, nil, &list)
+	c.show(w, r, http.StatusOK, "client", page{Title: "Client " + k.ClientID, Data: map[string]any{"Client": k, "Subscriptions": list.Subscriptions, "Error": err}})
 }
 
 // kick ends the connection of a client, and maybe its Session.

@@ -40,13 +40,14 @@ type console struct {
 // request, since the API's protection depends on them.
 func New(api http.Handler) http.Handler {
 	c := &console{api: api, pages: make(map[string]*template.Template)}
-	for _, name := range []string{"overview", "clients", "client", "push", "message", "jobs", "login", "error"} {
+	for _, name := range []string{"overview", "clients", "client", "trace", "push", "message", "jobs", "login", "error"} {
 		c.pages[name] = template.Must(template.New("layout.html").Funcs(functions).ParseFS(files, "pages/layout.html", "pages/"+name+".html"))
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", c.overview)
 	mux.HandleFunc("GET /console/clients", c.clients)
 	mux.HandleFunc("GET /console/client", c.client)
+	mux.HandleFunc("GET /console/trace", c.trace)
 	mux.HandleFunc("POST /console/kick", c.kick)
 	mux.HandleFunc("GET /console/push", c.pushForm)
 	mux.HandleFunc("POST /console/push", c.push)

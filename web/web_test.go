@@ -79,6 +79,8 @@ func TestPages(t *testing.T) {
 	}}
 	api.answers["GET /v1/jobs?app=shop&limit=50"] = `{"jobs":[{"id":"01J","app":"shop","status":"paused","to":{"group":"<i>g"},"rate":1000,"devices":4000,"done":1000},` +
 		`{"id":"01K","app":"shop","status":"done","to":{"devices":["a"]},"devices":2,"done":2,"ended":"2026-01-02T03:04:05Z"}]}`
+	api.answers["GET /v1/clients/%3Cb%3Ex%3C%2Fb%3E&id=y/subscriptions?app=default"] = `{"subscriptions":[{"topic_filter":"<i>/#","qos":1}]}`
+	api.answers["GET /v1/clients/%2E%2E/trace"] = `{"missed":1200,"events":[{"kind":"sent","topic":"<i>","qos":0,"payload":"<script>","detail":"<b>","message_id":"01A"}]}`
 	client := "/console/client?" + url.Values{"app": {"default"}, "id": {"<b>x</b>&id=y"}}.Encode()
 	for _, tt := range []struct {
 		target string
@@ -88,12 +90,14 @@ func TestPages(t *testing.T) {
 		{"/", 200, []string{"ready: store full", "Load is high", "12,345", "3,000", `content="5"`}},
 		{"/?live=off", 200, []string{"Load this page again"}},
 		{"/console/clients?client_id=%3Cb", 200, []string{"&lt;b&gt;x&lt;/b&gt;&amp;id=y", "1,234", "50 %", `after=n&#43;x`, "id=%3Cb%3Ex%3C%2Fb%3E%26id%3Dy"}},
-		{client, 200, []string{"2 KiB", "&lt;script&gt;", "2026-01-02 03:04:05", "End its connection"}},
+		{client, 200, []string{"2 KiB", "&lt;i&gt;/#", "&lt;script&gt;", "2026-01-02 03:04:05", "End its connection"}},
 		{"/console/client?app=default&id=z", 404, []string{"there is no such"}},
 		{"/console/message?id=01A", 200, []string{"d&lt;i&gt;", `content="5"`}},
 		{"/console/message?id=..%2f..%2fx", 404, []string{"there is no such message", "40406", "https://example.com/e"}},
 		{"/console/push?device=d%22", 200, []string{`value="d&#34;"`}},
 		{"/console/jobs?app=shop", 200, []string{"the group &lt;i&gt;g", "1,000 of 4,000", `value="resume"`, "2 devices", `content="5"`}},
+		{"/console/trace?id=..", 200, []string{"QoS 0", "&lt;script&gt;", "1,200 earlier", "/console/message?id=01A", `content="2"`}},
+		{"/console/trace?id=..&live=off", 200, []string{"Follow the client"}},
 		{"/console/nowhere", 404, []string{"There is no such page"}},
 	} {
 		resp, body := visit(t, api, "GET", tt.target, nil)

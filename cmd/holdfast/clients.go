@@ -22,12 +22,14 @@ import (
 const clientsNotes = `Clients are sorted by App and Client Identifier. A PREFIX selects those whose Client Identifier begins with it.
 A client is filling when its queue or mailbox is at least half full. Refusals are the latest since the node started.
 A row without a Client Identifier stands for an address whose clients were refused something.
+With --trace, it follows one client until Ctrl-C: what it sends, gets, acknowledges and is refused.
 
 Examples:
   holdfast clients                          the first 100
   holdfast clients sensor-                  those whose Client Identifier begins with sensor-
   holdfast clients --state refused          who was refused something lately, and why
   holdfast clients --state filling          whose mailbox is filling up
+  holdfast clients --trace phone-7          what happens to this client from now on
   holdfast clients --limit 0 --format json  all, one JSON object a line, as GET /v1/clients has them
 
 Exit codes: 0 done, 1 the node does not answer or refuses, 2 wrong command line.
@@ -40,14 +42,17 @@ var clientStates = []string{"connected", "away", "filling", "refused"}
 const clientsPage = 1000
 
 func runClients(ctx context.Context, args []string, stdio Stdio) int {
-	fs := newFlagSet(stdio, "clients", "clients [flags] [PREFIX]", clientsNotes)
+	fs := newFlagSet(stdio, "clients", "clients [flags] [PREFIX | --trace CLIENT_ID]", clientsNotes)
 	app := fs.String("app", "", "only clients of this `App`")
 	state := fs.String("state", "", "only those that are "+strings.Join(clientStates, ", "))
-	limit := fs.Int("limit", 100, "print at most this many; 0 prints all")
+	limit := fs.Int("limit", 100, "print at most this many; 0 prints all, as --trace does by default")
+	trace := fs.Bool("trace", false, "print what happens to one client, as it happens")
 	format := fs.String("format", "text", "text or json")
 	api := fs.String("api", "http://"+config.Default().API, "`URL` of the node's API")
 	code, done := parseArgs(fs, stdio, args, func() error {
 		switch {
+		case *trace && (fs.NArg() != 1 || fs.Arg(0) == "" || *state != ""):
+			return errors.New("--trace takes one Client Identifier, and no --state")
 		case fs.NArg() > 1:
 			return errors.New("name at most one prefix of Client Identifiers")
 		case *state != "" && !slices.Contains(clientStates, *state):
@@ -67,20 +72,33 @@ func runClients(ctx context.Context, args []string, stdio Stdio) int {
 		return usageError(stdio, fs.Name(), err)
 	}
 	defer tool.Close()
-	write := writeClientLines
-	if *format == "text" {
-		write = writeClientTable
+	if *trace {
+		if !fs.Changed("limit") {
+			*limit = 0
+		}
+		err = tool.trace(ctx, stdio, *app, fs.Arg(0), *format, *limit)
+	} else {
+		err = tool.printClients(ctx, stdio, url.Values{"app": {*app}, "state": {*state}, "client_id": {fs.Arg(0)}}, *format, *limit)
 	}
-	more, err := tool.clients(ctx, url.Values{"app": {*app}, "state": {*state}, "client_id": {fs.Arg(0)}}, *limit, func(page []center.Client) error {
-		return write(stdio.Out, page)
-	})
 	if err != nil {
 		return failure(stdio, fs.Name(), err)
 	}
-	if more {
-		fmt.Fprintf(stdio.Err, "There may be more than these %d: --limit 0 shows all.\n", *limit)
-	}
 	return exitOK
+}
+
+// printClients prints at most limit clients that match the query, or all if limit is 0.
+func (t *apiTool) printClients(ctx context.Context, stdio Stdio, query url.Values, format string, limit int) error {
+	write := writeClientLines
+	if format == "text" {
+		write = writeClientTable
+	}
+	more, err := t.clients(ctx, query, limit, func(page []center.Client) error {
+		return write(stdio.Out, page)
+	})
+	if more {
+		fmt.Fprintf(stdio.Err, "There may be more than these %d: --limit 0 shows all.\n", limit)
+	}
+	return err
 }
 
 // clients passes the clients that match the query to write, page by page and at most limit. It
