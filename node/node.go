@@ -11,6 +11,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +62,7 @@ type Node struct {
 	inForce atomic.Pointer[protector] // load, for fronts: their loops may ask before load is set
 
 	publisher publisher
+	hookRules hookRules
 	keys      *apikey.Keys // nil if the Store keeps no values
 
 	mu       sync.Mutex     // held while settings are reloaded
@@ -143,8 +145,8 @@ func (n *Node) Addresses() []string {
 // off.
 func (n *Node) APIAddress() string { return n.api.url() }
 
-// Reload compares next, which must be valid, with the settings in effect. It applies limits and
-// apps. changed names the settings that have new values now, and restart those that need a new
+// Reload compares next, which must be valid, with the settings in effect. It applies limits, apps and
+// webhooks. changed names the settings that have new values now, and restart those that need a new
 // Node. If there is an error, nothing changes.
 func (n *Node) Reload(next *config.Config) (changed, restart []string, err error) {
 	n.mu.Lock()
@@ -152,6 +154,11 @@ func (n *Node) Reload(next *config.Config) (changed, restart []string, err error
 	what, err := n.settings.Reload(n.cfg.checkable(next))
 	if err == nil && len(what.Changed) > 0 {
 		err = n.set(what.Config)
+	}
+	if err == nil && slices.Contains(what.Changed, "webhooks") {
+		if err = n.setWebhooks(what.Config.Webhooks); err != nil {
+			err = errors.Join(err, n.set(n.settings))
+		}
 	}
 	if err != nil {
 		return nil, nil, err

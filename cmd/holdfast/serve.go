@@ -25,8 +25,8 @@ Each flag is also a key of the YAML file (--log-level is log_level) and an envir
 more settings (of mailboxes, the disk, limits). docs/reference/configuration.md explains them, and 'holdfast config show'
 prints the configuration in effect.
 
-Signals: SIGTERM or SIGINT shuts down in good order within 5 s, a second one at once. SIGHUP reloads limits and apps
-from the configuration. SIGUSR1 turns on debug logging, SIGUSR2 goes back to log_level.
+Signals: SIGTERM or SIGINT shuts down in good order within 5 s, a second one at once. SIGHUP reloads limits, apps and
+webhooks from the configuration. SIGUSR1 turns on debug logging, SIGUSR2 goes back to log_level.
 Exit codes: 0 ended by a signal, 1 failure, 2 wrong command line, environment or configuration file.
 `
 

@@ -7,7 +7,7 @@ import (
 
 // Reloaded says what changes when a running node reads its configuration again.
 type Reloaded struct {
-	// Config is the configuration that the node continues with: its own, with limits and apps from
+	// Config is the configuration that the node continues with: its own, with limits, apps and webhooks from
 	// the one that was read.
 	Config *Config
 	// Changed names the settings whose values differ in Config.
@@ -20,7 +20,7 @@ type Reloaded struct {
 // [Config.Validate] for the combination of both.
 func (c *Config) Reload(next *Config) (Reloaded, error) {
 	merged := *c
-	merged.Limits, merged.Apps = next.Limits, next.Apps
+	merged.Limits, merged.Apps, merged.Webhooks = next.Limits, next.Apps, next.Webhooks
 	merged.Limits.AllowFile, merged.Limits.DenyFile = c.Limits.AllowFile, c.Limits.DenyFile // their content is watched; other names need a restart
 	return Reloaded{Config: &merged, Changed: differing(c, &merged), Restart: differing(&merged, next)}, merged.Validate()
 }
