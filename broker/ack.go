@@ -23,10 +23,10 @@ const (
 func (s *Session) Unacknowledged() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.asleep() || s.window == nil {
+	if s.asleep() {
 		return 0
 	}
-	return s.window.Unacknowledged()
+	return s.unacknowledged()
 }
 
 // Ack settles a QoS 1 delivery (PUBACK).
@@ -51,7 +51,14 @@ func (s *Session) Complete(sc *Scratch, epoch uint64, id PacketID) Outcome {
 func (s *Session) step(sc *Scratch, epoch uint64, id PacketID, want inflight.State, release bool) Outcome {
 	s.mu.Lock()
 	defer s.unlock(sc)
-	if s.epoch.Load() != epoch || s.asleep() || s.window == nil {
+	if s.epoch.Load() != epoch || s.asleep() {
+		return Unknown
+	}
+	if want == inflight.AwaitAck && s.lane().find(id) >= 0 {
+		s.completeAhead(sc, id)
+		return s.goOnSettled(sc)
+	}
+	if s.window == nil {
 		return Unknown
 	}
 	i, outcome := s.window.expects(id, want, release)
@@ -63,6 +70,11 @@ func (s *Session) step(sc *Scratch, epoch uint64, id PacketID, want inflight.Sta
 		return s.noteReceived(s.window, i)
 	}
 	s.complete(sc, i)
+	return s.goOnSettled(sc)
+}
+
+// goOnSettled uses the space that an acknowledgement has made.
+func (s *Session) goOnSettled(sc *Scratch) Outcome {
 	s.progress()
 	s.acknowledgedSome()
 	if s.unfinished() {
@@ -147,20 +159,23 @@ func (l *live) sendReleases(sc *Scratch) {
 
 // complete takes place i out of the window, because the client has acknowledged it.
 func (s *Session) complete(sc *Scratch, i int) {
-	if it := s.window.Held(i); it != nil { // first: with the entry gone, a crash would leave it unknown
-		s.track(EventAcknowledged, it.msg, it.qos)
+	s.completed(sc, s.window.ID(i), s.window.Held(i)) // first: with the entry gone, a crash would leave it unknown
+	s.discharge(sc, i)
+}
+
+// completed tells the Tracker and hooks of an acknowledgement. it is nil if the message was not held.
+func (s *Session) completed(sc *Scratch, id PacketID, it *item) {
+	var m *Message
+	if it != nil {
+		m = it.msg
+		s.track(EventAcknowledged, m, it.qos)
 	}
 	if sc.tracing() {
-		s.traceItem("acknowledged", s.window.Held(i), s.window.ID(i))
+		s.traceItem("acknowledged", it, id)
 	}
 	if h := sc.hooks; h != nil {
-		var m *Message
-		if it := s.window.Held(i); it != nil {
-			m = it.msg
-		}
-		h.tellCompleted(s.connection(), s.window.ID(i), m)
+		h.tellCompleted(s.connection(), id, m)
 	}
-	s.discharge(sc, i)
 }
 
 // discharge takes place i out of the window, and its message out of the mailbox.

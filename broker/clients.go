@@ -217,9 +217,7 @@ func (s *Session) describe() (c listed, ok bool) {
 	if s.backlog != nil {
 		c.Waiting = s.backlog.waiting.Len()
 	}
-	if s.window != nil {
-		c.Inflight = s.window.Unacknowledged()
-	}
+	c.Inflight = s.unacknowledged()
 	c.link, _ = s.link.(Describer)
 	return c, true
 }

@@ -59,6 +59,7 @@
 //	subscriptions       what the client has subscribed to
 //	box, reader         numbers and figures of the mailbox, and how much of it is in RAM
 //	window              deliveries that the client has yet to acknowledge
+//	fastLane            urgent messages, which go before those that wait
 //	backlog             messages that wait, and publishers that wait
 //	receipts            the client's own QoS 2 publishes
 //	retainedJob         retained messages that are owed for a new subscription
@@ -88,7 +89,7 @@
 // A message to "inbox/{ClientID}" goes to the mailbox of that device, which is created if there is
 // none. It outlives Clean Start and the end of the Session. A message to "broadcast/{App}" goes
 // into one log for the App. A Session that has been away reads on where it left off. A message to
-// "group/{Name}" goes to Config.Groups, if that is set.
+// "group/{Name}" goes to Config.Groups, if that is set. A [Wave] is a broadcast that goes out over time.
 //
 // Every Connect of a Client Identifier gets a larger epoch, and calls with an older epoch are
 // refused. So a connection that has been taken over can no longer change the Session.

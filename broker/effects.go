@@ -13,10 +13,11 @@ const (
 	loadLog                          // read the next page of the App's broadcast log
 	loadRetained                     // read retained messages
 	handOn                           // give messages to other members of their group
+	loadUrgent                       // read urgent messages ahead of their page
 )
 
 // mailboxWork are the effects that use the mailbox. Only one of them is under way at a time.
-const mailboxWork = loadPage | trimMailbox
+const mailboxWork = loadPage | trimMailbox | loadUrgent
 
 // work holds the effects of a Session.
 type work struct {
@@ -76,6 +77,9 @@ func (o ordered) carryOut() {
 	}
 	if todo&loadPage != 0 {
 		pageRequest{session: s}.send()
+	}
+	if todo&loadUrgent != 0 {
+		urgentRequest{session: s}.send()
 	}
 	if todo&trimMailbox != 0 {
 		trimRequest{session: s}.send()

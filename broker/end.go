@@ -50,6 +50,7 @@ func (s *Session) offline(sc *Scratch, e Disconnected) {
 	if gone := s.subs.dropFleeting(); len(gone) > 0 {
 		s.unindex(gone)
 	}
+	s.groundLane(sc)
 	s.enter(lingering)
 	s.app.left(s.client.has(internal))
 }

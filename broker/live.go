@@ -203,7 +203,16 @@ func (l *live) dropWindow() (inFlight int) {
 // unfinished reports whether pump has something to do: a message waits in RAM, in the mailbox or in
 // the App's log, or must be repeated.
 func (l *live) unfinished() bool {
-	return l.backlog != nil || l.behind() || l.repeating() || l.logBehind()
+	return l.backlog != nil || l.behind() || l.repeating() || l.logBehind() || l.lane() != nil
+}
+
+// unacknowledged returns the number of deliveries in flight, in the window and beside it.
+func (l *live) unacknowledged() int {
+	n := l.lane().inFlight()
+	if l.window != nil {
+		n += l.window.Unacknowledged()
+	}
+	return n
 }
 
 // repeating reports whether deliveries that an earlier connection left unacknowledged have yet to
@@ -214,7 +223,7 @@ func (l *live) repeating() bool { return l.extra != nil && l.extra.resend != 0 }
 // delivery.
 func (l *live) spans(it *item) bool {
 	w := l.window
-	return w == nil || it.seq == 0 || w.SpanWith(inflight.PacketIDOf(it.seq)) <= inflight.MaxPacketID
+	return it.seq == 0 || !l.lane().blocks(it.seq) && (w == nil || w.SpanWith(inflight.PacketIDOf(it.seq)) <= inflight.MaxPacketID)
 }
 
 // nextPacketID returns the Packet Identifier for sending it.

@@ -43,7 +43,7 @@ func (s *Session) dropMailbox() {
 	s.app.broker.store.DeleteSession(s.key(), s.box.id, nil)
 	s.box = box{}
 	s.facts &^= hasMail | mailUnrecorded
-	s.extra.reader, s.extra.log = reader{}, logReader{}
+	s.extra.reader, s.extra.log, s.extra.urgent = reader{}, logReader{}, nil
 	s.extra.record = recordState{}
 	if s.extra.will != nil {
 		s.saveRecord(nil) // so that the Will is published if the node goes down
@@ -117,7 +117,7 @@ func (s *Session) appendMailbox(sc *Scratch, k *item, op *publishOp) {
 	}
 	e := &sc.entry
 	*e = Entry{
-		Seq: k.seq, Log: k.log, Message: k.msg, QoS: k.qos, Retain: k.retain, Addressed: k.addressed, SubscriptionIDs: k.ids,
+		Seq: k.seq, Log: k.log, Message: k.msg, QoS: k.qos, Retain: k.retain, Addressed: k.addressed, Urgent: k.urgent(), SubscriptionIDs: k.ids,
 	}
 	if k.group != nil {
 		e.Group = groupFilter(k.group)

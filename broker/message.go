@@ -26,6 +26,10 @@ type Message struct {
 	QoS       QoS
 	Retain    bool
 
+	// Urgent lets a QoS 1 message to "inbox/{ClientID}" go before all that wait for the device, unless the
+	// client fetches its messages (Connect.Pulls). It is stored as Entry.Urgent.
+	Urgent bool
+
 	// Properties are forwarded to subscribers unaltered. The broker does not read them. They have
 	// the wire format of MQTT 5, which fronts of other protocols use too
 	// (packet.MessageProperties). nil if there are none.

@@ -165,6 +165,9 @@ func (s *Session) put(sc *Scratch, k *item, op *publishOp) {
 // queue puts k behind what waits in RAM. If there is too much, k stays only in the mailbox, and
 // queue returns false.
 func (s *Session) queue(k *item) bool {
+	if k.urgent() {
+		s.hurry(k.seq)
+	}
 	b := s.pending()
 	if k.seq != 0 && (s.behind() || b.queued.Len() >= page || s.link == nil) {
 		s.more().reader.behind = true

@@ -89,6 +89,9 @@ func (p pageRequest) add(sc *Scratch, es []Entry, more bool) {
 			released: e.Released, addressed: e.Addressed, dup: e.Seq <= r.sent,
 		}
 		r.loaded = e.Seq
+		if s.lane().hasSettled(e.Seq) {
+			continue
+		}
 		s.extra.log.hold(e.Log)
 		if e.Seq <= r.acked {
 			s.track(EventAcknowledged, it.msg, it.qos)
@@ -105,6 +108,7 @@ func (p pageRequest) add(sc *Scratch, es []Entry, more bool) {
 		if e.Seq < r.dropBefore {
 			it.dup = false // the new Session's client does not remember what it was sent
 		}
+		it.dup = it.dup || s.lane().flies(e.Seq)
 		if e.Group != "" {
 			it.group = s.app.index.Group(e.Group)
 		}

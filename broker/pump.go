@@ -14,9 +14,9 @@ func (s *Session) pump(sc *Scratch) {
 	if !s.repeat(sc) {
 		return
 	}
-	for s.backlog != nil {
-		drained := s.drain(sc)
-		if !s.admit(sc) || !drained {
+	for {
+		drained := s.overtake(sc) && (s.backlog == nil || s.drain(sc))
+		if s.backlog == nil || !s.admit(sc) || !drained {
 			break
 		}
 	}
@@ -157,6 +157,10 @@ func (s *Session) sendQueued(sc *Scratch, it *item) Verdict {
 		return Sent
 	}
 	id := s.nextPacketID(it)
+	if s.lane().flies(it.seq) { // its turn has come before its acknowledgement
+		s.leaveLane(sc, id)
+		return Sent
+	}
 	if it.released {
 		s.link.Release(id, sc.via)
 		return Sent

@@ -132,6 +132,7 @@ func (s *Session) restore(sc *Scratch, r *SessionRecord) {
 		loaded: max(r.Head, 1) - 1, behind: r.Count > 0, sent: r.Sent, dropBefore: r.DropBefore,
 		mail: uint32(r.MailCount), mailBytes: uint32(r.MailBytes),
 	}
+	x.urgent = newLane(r.Urgent)
 	x.log = logReader{taken: r.Cursor, cursor: r.Cursor}
 	if !x.reader.behind {
 		x.reader.loaded = s.box.next - 1

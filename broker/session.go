@@ -77,11 +77,12 @@ type extra struct {
 	flash      int32           // bytes that it counts towards Broker.flash
 	reader     reader
 	log        logReader
-	refused    []item   // owed to another member of their group
-	heir       *Session // the Session that now has the mailbox and waits for the scans; nil if there is none
-	scans      int32    // running scans of the mailbox for messages that an older Session left to others; it is not read before they end
-	resend     PacketID // delivery at which repetition continues; 0 if it is complete
-	reconnects uint8    // in a row, without an acknowledgement: see reconnects.go
+	urgent     *fastLane // nil while there are no urgent messages
+	refused    []item    // owed to another member of their group
+	heir       *Session  // the Session that now has the mailbox and waits for the scans; nil if there is none
+	scans      int32     // running scans of the mailbox for messages that an older Session left to others; it is not read before they end
+	resend     PacketID  // delivery at which repetition continues; 0 if it is complete
+	reconnects uint8     // in a row, without an acknowledgement: see reconnects.go
 	record     recordState
 	changes    uint32        // grows with the subscriptions, and with the first mail
 	stored     atomic.Uint32 // changes when the record in the Store was made
@@ -135,7 +136,7 @@ func (x *extra) unfinished() bool {
 // windowOpen reports whether another delivery may be in flight.
 func (s *Session) windowOpen() bool {
 	w := s.window
-	return w == nil || w.Unacknowledged() < s.windowSize() && w.Span() < inflight.MaxPacketID
+	return s.unacknowledged() < s.windowSize() && (w == nil || w.Span() < inflight.MaxPacketID)
 }
 
 // windowSize returns how many deliveries may be in flight at present.

@@ -131,6 +131,7 @@ type Entry struct {
 	Retain          bool
 	Released        bool // QoS 2: the client has it; only the release is owed
 	Addressed       bool // published to the device's inbox: it outlives the Session
+	Urgent          bool // it goes before the others: see Message.Urgent
 	SubscriptionIDs []uint32
 	Group           string // the Shared Subscription through which it came, "$share/{ShareName}/{filter}"; "" if none
 }
@@ -166,6 +167,8 @@ type SessionRecord struct {
 	Count, Bytes int                         // of the entries in the mailbox, as Message.Size counts
 
 	MailCount, MailBytes int // of the entries that are Addressed
+
+	Urgent []uint64 // Seq of the entries that are Urgent, in order
 }
 
 // EndsAt returns when the record and all that belongs to it may be deleted, in ms since 1970. 0

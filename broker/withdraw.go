@@ -34,7 +34,7 @@ func (s *Session) withdraw(sc *Scratch, where Place, qos QoS, reason DropReason)
 	case s.box.id != where.Mailbox:
 		return false
 	case s.in(asleep):
-	case s.in(opening) || s.busy(mailboxWork) || s.extra == nil:
+	case s.in(opening) || s.busy(mailboxWork) || s.extra == nil || s.lane().flies(where.Seq):
 		return false // it may be on its way to the client
 	case where.Seq <= s.extra.reader.loaded:
 		return s.withdrawQueued(sc, where.Seq, reason)

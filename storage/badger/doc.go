@@ -84,7 +84,7 @@
 // An entry:
 //
 //	flags (1)            QoS in bits 0-1, 2 Retain, 3 Released, 4 Addressed, 5 reference, 6 more flags; 7 is 0
-//	flags (1)            if bit 6 is set: 0 place in the log, 1 Subscription Identifiers, 2 group; the others are 0
+//	flags (1)            if bit 6 is set: 0 place in the log, 1 Subscription Identifiers, 2 group, 3 Urgent; the others are 0
 //	place (uvarint)      if there is one
 //	Subscription Identifiers: how many (uvarint), and each (uvarint), if there are any
 //	group (string)       if there is one

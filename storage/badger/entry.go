@@ -22,14 +22,16 @@ const (
 	extLog      = 0x01
 	extIDs      = 0x02
 	extGroup    = 0x04
-	extReserved = 0xf8
+	extUrgent   = 0x08
+	extReserved = 0xf0
 )
 
 // entryExtra holds the fields that most entries lack.
 type entryExtra struct {
-	log   uint64
-	ids   []uint32
-	group string
+	log    uint64
+	ids    []uint32
+	group  string
+	urgent bool
 }
 
 func entryFlags(e *broker.Entry) byte {
@@ -59,6 +61,9 @@ func appendEntryHead(b []byte, flags byte, x *entryExtra) []byte {
 	}
 	if x.group != "" {
 		ext |= extGroup
+	}
+	if x.urgent {
+		ext |= extUrgent
 	}
 	b = append(b, flags|entryExtended, ext)
 	if x.log != 0 {
@@ -120,6 +125,7 @@ func (x *entryExtra) decode(d *decoder) {
 	if ext&extReserved != 0 {
 		d.fail()
 	}
+	x.urgent = ext&extUrgent != 0
 	if ext&extLog != 0 {
 		x.log = d.uvarint()
 	}
@@ -141,7 +147,7 @@ func (e *storedEntry) entry(seq uint64, m *broker.Message) broker.Entry {
 	return broker.Entry{
 		Seq: seq, Log: e.x.log, Message: m, QoS: broker.QoS(e.flags & entryQoS),
 		Retain: e.flags&entryRetain != 0, Released: e.flags&entryReleased != 0, Addressed: e.flags&entryAddressed != 0,
-		SubscriptionIDs: e.x.ids, Group: e.x.group,
+		SubscriptionIDs: e.x.ids, Group: e.x.group, Urgent: e.x.urgent,
 	}
 }
 

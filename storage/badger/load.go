@@ -102,6 +102,9 @@ func (s *Store) describeKey(r *broker.SessionRecord, item *bdb.Item) error {
 			r.MailCount++
 			r.MailBytes += e.size
 		}
+		if err == nil && e.x.urgent {
+			r.Urgent = append(r.Urgent, binary.BigEndian.Uint64(rest))
+		}
 		return err
 	})
 }

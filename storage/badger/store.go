@@ -105,8 +105,8 @@ func (s *Store) DeleteMailbox(mb broker.Mailbox, c broker.Commit) {
 // Append implements broker.Store.
 func (s *Store) Append(mb broker.Mailbox, e *broker.Entry, c broker.Commit) {
 	o := op{kind: opAppend, flags: entryFlags(e), cost: opCost, mb: mb, seq: e.Seq, msg: e.Message, c: c}
-	if e.Log != 0 || len(e.SubscriptionIDs) > 0 || e.Group != "" {
-		o.x = &opExtra{entry: &entryExtra{log: e.Log, ids: append([]uint32(nil), e.SubscriptionIDs...), group: e.Group}}
+	if e.Log != 0 || len(e.SubscriptionIDs) > 0 || e.Group != "" || e.Urgent {
+		o.x = &opExtra{entry: &entryExtra{log: e.Log, ids: append([]uint32(nil), e.SubscriptionIDs...), group: e.Group, urgent: e.Urgent}}
 	}
 	if body := e.Message.Body; body != nil {
 		o.body = s.bodies.hold(body)

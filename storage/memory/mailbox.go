@@ -61,6 +61,9 @@ func (st *Store) describe(r *broker.SessionRecord) {
 		r.Count = len(m.entries)
 		for _, e := range m.entries {
 			r.Bytes += e.Message.Size()
+			if e.Urgent {
+				r.Urgent = append(r.Urgent, e.Seq)
+			}
 			if e.Addressed {
 				r.MailCount++
 				r.MailBytes += e.Message.Size()

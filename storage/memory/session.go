@@ -72,7 +72,7 @@ func clone(r *broker.SessionRecord) *broker.SessionRecord {
 		will := *r.Will
 		c.Will = &will
 	}
-	c.Received, c.Partial, c.Cursor, c.Count, c.Bytes = nil, nil, 0, 0, 0
+	c.Urgent, c.Received, c.Partial, c.Cursor, c.Count, c.Bytes = nil, nil, nil, 0, 0, 0
 	return &c
 }
 

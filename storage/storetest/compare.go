@@ -17,13 +17,13 @@ const expiryPrecision = 50 * time.Millisecond
 // entryDifference describes how got differs from want. It returns "" if they are equal.
 func entryDifference(got, want broker.Entry) string {
 	type fields struct {
-		Seq, Log                    uint64
-		QoS                         broker.QoS
-		Retain, Released, Addressed bool
-		Group                       string
+		Seq, Log                            uint64
+		QoS                                 broker.QoS
+		Retain, Released, Addressed, Urgent bool
+		Group                               string
 	}
 	of := func(e broker.Entry) fields {
-		return fields{e.Seq, e.Log, e.QoS, e.Retain, e.Released, e.Addressed, e.Group}
+		return fields{e.Seq, e.Log, e.QoS, e.Retain, e.Released, e.Addressed, e.Urgent, e.Group}
 	}
 	switch {
 	case of(got) != of(want):

@@ -38,7 +38,7 @@ func entries() []broker.Entry {
 		},
 		{Seq: 7, QoS: 2, Message: sharedMessage("t", "")},
 		{Seq: 8, QoS: 0, Message: &broker.Message{TopicName: "t", QoS: 0, Retain: true}},
-		{Seq: 9, QoS: 1, Addressed: true, Message: message("inbox/c", "p")},
+		{Seq: 9, QoS: 1, Addressed: true, Urgent: true, Message: message("inbox/c", "p")},
 		{Seq: 10, QoS: 1, Retain: true, Message: message("t", "p")},
 		{Seq: 1 << 40, Message: message("t", ""), QoS: 1},
 		{Seq: 1<<64 - 1, Message: message("t", "the last"), QoS: 1},

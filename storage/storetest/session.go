@@ -142,6 +142,10 @@ func testRecordAndMailbox(t *testing.T, st broker.Store) {
 	want.count, want.bytes = 2, 2*m.Size()
 	st.SaveSession(sessionKey, &broker.SessionRecord{Mailbox: mb, Expiry: 8}, nil)
 	check("saved again")
+	st.Append(mb, &broker.Entry{Seq: 4, QoS: 1, Addressed: true, Urgent: true, Message: m}, nil)
+	if got := loadSession(t, st, sessionKey).Urgent; len(got) != 1 || got[0] != 4 {
+		t.Errorf("urgent entries: got %v, want [4]", got)
+	}
 	st.SaveSession(sessionKey, &broker.SessionRecord{Mailbox: st.NewMailbox(), Expiry: 8}, nil)
 	want = found{}
 	check("saved with another mailbox")
