@@ -34,7 +34,7 @@ type publishing struct {
 	print    uint64     // of the message as the client sent it, if hooks may have changed it; else 0
 	given    []Mailbox  // mailboxes that have the message
 	parkedAt []*Session // Sessions that have yet to take it
-	relayed  bool       // the devices of a group have yet to take it
+	relayed  bool       // the devices of a group, or the Fetcher, have yet to take it
 }
 
 // Publish offers the message to every Session that is owed it, and stores it if it is to be
@@ -103,6 +103,9 @@ func (p *publishing) route() Result {
 	}
 	if group, ok := a.broker.groupOf(m.TopicName); ok {
 		return p.relay(group)
+	}
+	if p.fetch() {
+		return Accepted
 	}
 	if p.Session != nil && (m.Retain || a.namesPublishers.Load()) {
 		m.Publisher = p.Session.clientID

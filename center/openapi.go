@@ -113,6 +113,11 @@ var routeTable = []openapi.Route{
 		Answer: push.Recalled{}, Errors: problems(errParameter, errNoMessage, errNoPush, errConflict, errStore),
 	},
 	{
+		Method: "GET", Path: "/pull/{key}", Doc: "Gives a device the payload of a push with the mode pull, or the part that the header Range names.",
+		Params: []openapi.Param{{Name: "key", Doc: "The key in the doorbell.", Example: aMessage.Example + "Q7ZK3VXS2W3C6M4X2ABT5RJHNE"}, {Name: "app", Doc: "The App, unless it is default."}},
+		Answer: "", Media: "application/octet-stream", Errors: problems(errParameter, errNoMessage, errNoPush, errStore, errStarting, errDraining),
+	},
+	{
 		Method: "PUT", Path: "/v1/groups/{name}/devices/{id}", Doc: "Adds a device to a group. Neither need be known yet.",
 		Scopes: []string{"push"}, Params: []openapi.Param{aGroup, aDevice, ofApp},
 		Answer: Membership{}, Errors: problems(errParameter, errMissingField, errWrongField, errNoPush, errStore),

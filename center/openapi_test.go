@@ -249,6 +249,7 @@ func newWholeNode(t *testing.T) http.Handler {
 // failing are routes whose example cannot succeed in TestExamples, with the error.
 var failing = map[string]Error{
 	"POST /v1/clients/kick": errNotConnected, // nobody is connected
+	"GET /pull/{key}":       errNoMessage,    // only a device gets the key: see TestPulledBody
 
 	// The message that was pushed is no job.
 	"GET /v1/jobs/{id}":         errNoMessage,

@@ -1,6 +1,8 @@
 package center
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -46,6 +48,8 @@ func (s *Server) pushRoutes(mux *http.ServeMux) {
 	mux.Handle("GET /v1/messages/{id}", s.allowPushOrRead(s.message))
 	mux.Handle("DELETE /v1/messages/{id}", s.allow(apikey.Push, forApp, s.withdraw))
 	refuseMethod(mux, "/v1/messages/{id}", "GET, HEAD, DELETE")
+	mux.HandleFunc("GET /pull/{key}", s.pulledBody)
+	refuseMethod(mux, "/pull/{key}", "GET, HEAD")
 	mux.Handle("GET /v1/groups/{name}", s.allowPushOrRead(s.group))
 	refuseMethod(mux, "/v1/groups/{name}", "GET, HEAD")
 	mux.Handle("PUT /v1/groups/{name}/devices/{id}", s.allow(apikey.Push, forApp, s.bind(true)))
@@ -170,6 +174,32 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request) {
 	if p := s.pushing(w); p != nil {
 		answer(w)(p.Message(r.Context(), appOf(q), r.PathValue("id"), q.Get("after")))
 	}
+}
+
+// pulledBody gives a device the payload of a push with the mode pull. Devices have no API key: the key
+// in the path is their permission.
+func (s *Server) pulledBody(w http.ResponseWriter, r *http.Request) {
+	q, ok := queryOf(w, r, "app")
+	if !ok {
+		return
+	}
+	p := s.pushing(w)
+	if p == nil {
+		return
+	}
+	payload, properties, err := p.Body(r.Context(), appOf(q), r.PathValue("key"))
+	if err != nil {
+		writeFault(w, err)
+		return
+	}
+	h := w.Header()
+	h.Set("Content-Type", cmp.Or(properties.ContentType, "application/octet-stream"))
+	h.Set("Cache-Control", "no-store")
+	// The console has the same origin, so a browser must neither show nor run what a product has written.
+	h.Set("Content-Disposition", "attachment")
+	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
+	h.Set("X-Content-Type-Options", "nosniff")
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(payload))
 }
 
 // withdraw takes a push back.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -114,6 +115,24 @@ func TestPushRoutes(t *testing.T) {
 		if status != tt.status || !strings.Contains(body, tt.want) {
 			t.Errorf("%s %s %.80s: got %d, %.300s, want %d with %s", tt.method, tt.path, tt.body, status, body, tt.status, tt.want)
 		}
+	}
+}
+
+// TestPulledBody fetches a part of a body as a device does: from another machine, without an API key.
+func TestPulledBody(t *testing.T) {
+	n := newWholeNode(t)
+	c := caller{t, n}
+	c.ask("POST", "/v1/push?app=shop", `{"to":{"device":"d"},"payload":"<b>map</b>","content_type":"text/html","mode":"pull"}`, "", true)
+	_, inbox := c.ask("GET", "/v1/clients/d/messages?app=shop", "", "", true)
+	path := regexp.MustCompile(`/pull/\w+\?app=shop`).FindString(inbox)
+	if status, body := c.ask("GET", path, "", "", false); status != http.StatusOK || body != "<b>map</b>" {
+		t.Fatalf("the path in %s: got %d, %s, want the payload", inbox, status, body)
+	}
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), "GET", path, nil)
+	r.Header.Set("Range", "bytes=3-5")
+	n.ServeHTTP(w, r)
+	if h := w.Header(); w.Body.String() != "map" || h.Get("Content-Type") != "text/html" || !strings.Contains(h.Get("Content-Security-Policy"), "sandbox") {
+		t.Errorf("a range: got %s, %v, want map as HTML that cannot run", w.Body, h)
 	}
 }
 

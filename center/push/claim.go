@@ -27,6 +27,7 @@ type claim struct {
 	print   uint64        // of the request
 	over    chan struct{} // closed when outcome is set
 	outcome Outcome
+	earlier asked // what the Store has under the key
 
 	id      string      // of the message; empty before there is one
 	left    int         // mailboxes that have yet to get the message; guarded by the mutex of claims
@@ -42,9 +43,9 @@ type storedClaim struct {
 
 func claimKey(key string) string { return "i/" + key }
 
-// claim reports whether the request is new. If not, sg gets the answer of the first one, or the claim
-// whose answer it is to wait for.
-func (s *Service) claim(ctx context.Context, sg *sending, r *Request) bool {
+// claim takes the idempotency key of a request, and asks the Store about it. If another request has the
+// key, sg gets the claim whose answer it is to wait for. It does not block.
+func (s *Service) claim(sg *sending, r *Request) {
 	mine := &claim{key: pushKey{sg.app, sg.key}, print: print(r), over: make(chan struct{}), written: make(written, 1)}
 	first := s.claims.begin(mine)
 	if first != mine {
@@ -53,10 +54,19 @@ func (s *Service) claim(ctx context.Context, sg *sending, r *Request) bool {
 		} else {
 			sg.first = first
 		}
+		return
+	}
+	sg.claim, mine.earlier = mine, s.ask(sg.app, claimKey(sg.key))
+}
+
+// isNew reports whether sg has the claim, and its key was not used before. If it was, sg gets the answer
+// of that time. It blocks.
+func (s *Service) isNew(ctx context.Context, sg *sending) bool {
+	mine := sg.claim
+	if mine == nil {
 		return false
 	}
-	sg.claim = mine
-	text, f := s.load(ctx, sg.app, claimKey(sg.key))
+	text, f := mine.earlier.wait(ctx)
 	if f != nil {
 		sg.outcome.Fault = f
 		return false

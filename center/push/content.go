@@ -12,6 +12,7 @@ func (r *Request) Content() (payload []byte, properties packet.MessageProperties
 		{"to", r.To.Device != "" || r.To.Devices != nil || r.To.Group != "" || r.To.Topic != "" || r.To.Broadcast},
 		{"qos", r.QoS != nil}, {"ttl", r.TTL != 0}, {"retain", r.Retain}, {"collapse_key", r.CollapseKey != ""},
 		{"not_before", r.NotBefore != ""}, {"idempotency_key", r.IdempotencyKey != ""},
+		{"priority", r.Priority != ""}, {"mode", r.Mode != ""},
 	} {
 		if f.set {
 			return nil, properties, fault(Unknown, f.name, "there is no such field here: write payload or payload_base64, and maybe content_type and properties")

@@ -14,6 +14,7 @@ type Counts struct {
 	Sent         int64 `json:"sent" doc:"Deliveries, repetitions included."`
 	Acknowledged int64 `json:"acknowledged"`
 	Failed       int64 `json:"failed" doc:"Devices that the message will not reach: it has expired, left a full mailbox, or was refused, for example."`
+	Fetched      int64 `json:"fetched,omitempty" doc:"With the mode pull: how often the body was fetched."`
 }
 
 // add adds o.
@@ -22,9 +23,11 @@ func (c *Counts) add(o Counts) {
 	c.Sent += o.Sent
 	c.Acknowledged += o.Acknowledged
 	c.Failed += o.Failed
+	c.Fetched += o.Fetched
 }
 
-// overview is what is stored of a push that is for more than one device, or for later.
+// overview is what is stored of a push that is for more than one device, or for later, or has the
+// mode pull.
 type overview struct {
 	To       To     `json:"to"`
 	Devices  int    `json:"devices,omitempty"` // how many the message was for; 0 for a topic
@@ -33,6 +36,7 @@ type overview struct {
 	KeepTill int64  `json:"keep"`              // in ms since 1970
 
 	Job       bool `json:"job,omitempty"`       // it goes out over time
+	Pull      bool `json:"pull,omitempty"`      // it has a body: see body.go
 	Cancelled bool `json:"cancelled,omitempty"` // it was withdrawn before it was due
 	Refused   bool `json:"refused,omitempty"`   // its group was empty, or too large, when it was due
 }
@@ -50,9 +54,8 @@ type counts struct {
 // pushKey identifies a push.
 type pushKey struct{ app, id string }
 
-// add counts what has happened to a message.
-func (c *counts) add(app, id string, e *broker.Tracked) {
-	key := pushKey{app, id}
+// change lets f count what has happened to a message.
+func (c *counts) change(key pushKey, f func(*Counts)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.changed[key]
@@ -63,15 +66,20 @@ func (c *counts) add(app, id string, e *broker.Tracked) {
 		n = new(Counts)
 		c.changed[key] = n
 	}
-	switch e.Event {
+	f(n)
+}
+
+// count counts an event.
+func (c *Counts) count(e broker.Event) {
+	switch e {
 	case broker.EventStored:
-		n.Stored++
+		c.Stored++
 	case broker.EventSent:
-		n.Sent++
+		c.Sent++
 	case broker.EventAcknowledged:
-		n.Acknowledged++
+		c.Acknowledged++
 	case broker.EventDropped:
-		n.Failed++
+		c.Failed++
 	}
 }
 

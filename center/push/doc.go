@@ -11,6 +11,7 @@
 //
 //	r/ID/DEVICE 00 STEP   a fact: stored (a), sent (b), ended (c) or recalled (d)
 //	m/ID                  an overview, if the push is for more than one device, or scheduled
+//	p/ID                  the payload of a push with the mode pull
 //	i/KEY                 the ID that was given to an idempotency key, for 24 hours
 //	c/DEVICE 00 KEY       the ID of the latest message with a collapse key
 //	g/GROUP 00 DEVICE     a member of a group

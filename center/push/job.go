@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -95,6 +96,7 @@ type jobRecord struct {
 	To     To        `json:"to"`
 	Rate   int       `json:"rate"`
 	Window string    `json:"window,omitempty"`
+	Pull   bool      `json:"pull,omitempty"`
 	State  JobStatus `json:"state,omitempty"` // JobPaused, or how it has ended; else empty
 	Reason string    `json:"reason,omitempty"`
 
@@ -117,13 +119,14 @@ type jobMessage struct {
 	Payload    []byte `json:"payload"`
 	Properties []byte `json:"properties,omitempty"`
 	QoS        byte   `json:"qos"`
+	Urgent     bool   `json:"urgent,omitempty"`
 	TTL        int64  `json:"ttl,omitempty"`
 	Collapse   string `json:"collapse,omitempty"`
 }
 
 // message returns what the broker gets, but for the time at which it expires.
 func (m *jobMessage) message() broker.Message {
-	return broker.Message{Payload: m.Payload, Properties: m.Properties, QoS: broker.QoS(m.QoS)}
+	return broker.Message{Payload: m.Payload, Properties: m.Properties, QoS: broker.QoS(m.QoS), Urgent: m.Urgent}
 }
 
 // Keys of what is stored. The names of a list of devices are stored in parts, so that one is in memory
@@ -192,13 +195,18 @@ func (s *Service) saveJob(app, id string, r *jobRecord, c broker.Commit) {
 // it reads the numbers of the receipt.
 func (s *Service) closeJob(app, id string, r *jobRecord, c broker.Commit) {
 	key := pushKey{app, id}
-	o := &overview{To: r.To, Devices: max(r.Devices, r.Done), Job: true, Cancelled: r.State == JobCancelled && r.Done == 0, KeepTill: r.Ended + s.cfg.Keep.Milliseconds()}
+	o := &overview{To: r.To, Devices: max(r.Devices, r.Done), Job: true, Pull: r.Pull, Cancelled: r.State == JobCancelled && r.Done == 0, KeepTill: r.Ended + s.cfg.Keep.Milliseconds()}
 	s.counts.saving.Lock()
 	defer s.counts.saving.Unlock()
-	if old, f := s.overview(context.Background(), key); f != nil {
-		s.cfg.Log.Error("receipts_not_saved", "app", app, "id", id, "error", f)
-	} else if old != nil {
+	old, f := s.overview(context.Background(), key)
+	if old != nil {
 		o.Counts = old.Counts
+	}
+	if r.Pull {
+		f = cmp.Or(f, s.expireBody(key, r.Ended))
+	}
+	if f != nil {
+		s.cfg.Log.Error("receipts_not_saved", "app", app, "id", id, "error", f)
 	}
 	store := s.cfg.Store
 	tx := store.Begin()

@@ -204,7 +204,7 @@ func (s *Service) beginJob(ctx context.Context, sg *sending) {
 
 // storeJob stores everything that belongs to a new job in one transaction.
 func (s *Service) storeJob(sg *sending) {
-	r := jobRecord{To: sg.to, Rate: sg.pace.rate, Window: sg.pace.window, Devices: len(sg.devices)}
+	r := jobRecord{To: sg.to, Rate: sg.pace.rate, Window: sg.pace.window, Pull: sg.pull, Devices: len(sg.devices)}
 	r.To.Devices = nil // they are stored in parts
 	if !sg.notBefore.IsZero() {
 		r.NotBefore = sg.notBefore.UnixMilli()
@@ -223,9 +223,9 @@ func (s *Service) storeJob(sg *sending) {
 		set(sg.app, jobPartKey(sg.id, part), encode(names))
 		part++
 	}
-	set(sg.app, jobMessageKey(sg.id), encode(&jobMessage{Payload: m.Payload, Properties: m.Properties, QoS: byte(m.QoS), TTL: sg.pace.ttl, Collapse: sg.collapse}))
+	set(sg.app, jobMessageKey(sg.id), encode(&jobMessage{Payload: m.Payload, Properties: m.Properties, QoS: byte(m.QoS), Urgent: m.Urgent, TTL: sg.pace.ttl, Collapse: sg.collapse}))
 	set(sg.app, jobKey(sg.id), encode(&r))
-	set(sg.app, overviewKey(sg.id), encode(&overview{To: r.To, Devices: r.Devices, Job: true})) // kept until the job has ended
+	set(sg.app, overviewKey(sg.id), encode(&overview{To: r.To, Devices: r.Devices, Job: true, Pull: r.Pull})) // kept until the job has ended
 	if sg.claim != nil {
 		s.saveClaim(sg.claim)
 	}

@@ -112,7 +112,7 @@ func (s *Service) markStarted(ctx context.Context, q *jobQueue, j *job) (f *Faul
 	}
 	if started == 0 {
 		j.record.Devices, j.record.Started = devices, s.cfg.Now().UnixMilli()
-		s.saveOverview(pushKey{q.app, j.id}, &overview{To: j.record.To, Devices: devices, Job: true}, nil)
+		s.saveOverview(pushKey{q.app, j.id}, &overview{To: j.record.To, Devices: devices, Job: true, Pull: j.record.Pull}, nil)
 	}
 	s.saveJob(q.app, j.id, &j.record, saved)
 	q.mu.Unlock()

@@ -17,6 +17,7 @@ type Message struct {
 	To      To        `json:"to"`
 	Status  Status    `json:"status,omitempty" doc:"If the message is for one device, how far it has come."`
 	Devices int       `json:"devices,omitempty" doc:"How many devices it is for."`
+	Fetched *int64    `json:"fetched,omitempty" doc:"With the mode pull: how often the body was fetched. All else is about the doorbell."`
 	// Counts is set for topics and broadcasts, Recipients for devices.
 	Counts     *Counts   `json:"counts,omitempty" doc:"For a topic or a broadcast."`
 	Recipients []Receipt `json:"recipients,omitempty" doc:"For devices, sorted by Client Identifier."`
@@ -42,8 +43,10 @@ func (s *Service) Message(ctx context.Context, app, id, after string) (*Message,
 	m := &Message{ID: id, App: app, Created: ulid.Time(ulid.MustParse(id).Time()).UTC(), Devices: 1}
 	if o != nil {
 		m.To, m.Devices, m.Due = o.To, o.Devices, timeOf(o.DueAt)
+		if o.Counts.add(fresh); o.Pull {
+			m.Fetched = &o.Counts.Fetched
+		}
 		if o.To.Topic != "" || o.To.Broadcast {
-			o.Counts.add(fresh)
 			m.Counts = &o.Counts
 		}
 	}

@@ -98,11 +98,12 @@ func (n *node) want(id string, want ...string) {
 
 // device is a client that acknowledges everything, unless it is lazy.
 type device struct {
-	mu    sync.Mutex
-	lazy  bool
-	got   []string
-	todo  chan broker.PacketID
-	leave func()
+	mu      sync.Mutex
+	lazy    bool
+	got     []string
+	todo    chan broker.PacketID
+	leave   func()
+	publish func(topic string) // an empty message with QoS 1
 }
 
 // connect connects a device with a persistent Session.
@@ -121,6 +122,9 @@ func (n *node) connect(id string, lazy bool, topics ...string) *device {
 		if _, _, err := at.Session.Subscribe(sc, at.Epoch, []broker.Subscribe{{TopicFilter: name, Options: 1}}, nil); err != nil {
 			n.t.Fatalf("Subscribe(%s): got %v, want nil", name, err)
 		}
+	}
+	d.publish = func(topic string) {
+		n.broker.Send(&broker.Publish{App: at.Session.App(), Session: at.Session, Epoch: at.Epoch, Message: &broker.Message{TopicName: topic, QoS: 1}})
 	}
 	over := make(chan struct{})
 	d.leave = sync.OnceFunc(func() {

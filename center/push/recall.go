@@ -17,7 +17,8 @@ type Recalled struct {
 	Others bool `json:"others,omitempty" doc:"For a broadcast: all others will not get the message, however many they are."`
 }
 
-// Withdraw takes a message back from all devices that it was not sent to. It blocks.
+// Withdraw takes a message back from all devices that it was not sent to, and deletes its body if it
+// has the mode pull. It blocks.
 func (s *Service) Withdraw(ctx context.Context, app, id string) (*Recalled, error) {
 	if !isID(id) {
 		return nil, noMessage(id)
@@ -26,6 +27,20 @@ func (s *Service) Withdraw(ctx context.Context, app, id string) (*Recalled, erro
 	if f != nil {
 		return nil, f
 	}
+	r, err := s.recall(ctx, app, id, o)
+	if err == nil && o != nil && o.Pull {
+		gone := make(written, 1)
+		s.dropBody(pushKey{app, id}, gone)
+		if f := gone.wait(ctx); f != nil {
+			return nil, f
+		}
+	}
+	return r, err
+}
+
+// recall takes back the message itself. o is its overview, or nil if it has none.
+func (s *Service) recall(ctx context.Context, app, id string, o *overview) (*Recalled, error) {
+	var f *Fault
 	r := &Recalled{ID: id}
 	if o != nil && o.DueAt != 0 {
 		cancelled, f := s.cancel(ctx, app, id, o)

@@ -24,6 +24,8 @@ type Request struct {
 	QoS            *int              `json:"qos,omitempty" minimum:"0" maximum:"2" default:"1" doc:"0: at most once, and only if the device is connected. 1: at least once. 2: exactly once."`
 	TTL            int64             `json:"ttl,omitempty" minimum:"0" maximum:"4294967295" doc:"Seconds after which a message that still waits expires. 0 means as late as the mailbox allows."`
 	Retain         bool              `json:"retain,omitempty" doc:"For a topic: keep the message for later subscribers."`
+	Priority       string            `json:"priority,omitempty" doc:"normal, the default, or high. For devices and groups: a message with high goes before all others that wait for the device."`
+	Mode           string            `json:"mode,omitempty" doc:"push, the default, or pull. With pull, devices get a doorbell with a key in place of the payload, and fetch that when they want."`
 	CollapseKey    string            `json:"collapse_key,omitempty" maxLength:"256" doc:"For devices: takes the place of the older message with the same key that still waits."`
 	Rate           int               `json:"rate,omitempty" minimum:"1" maximum:"100000" doc:"For a broadcast, a group or a list of devices: makes the push a job, which sends to that many devices a second."`
 	Window         string            `json:"window,omitempty" doc:"For a broadcast, a group or a list of devices: makes the push a job, which sends only in this part of the day, as in 09:00-20:00 Europe/Berlin."`
@@ -59,6 +61,7 @@ type push struct {
 	group     string
 	topic     string // for everybody who subscribes; else empty
 	message   broker.Message
+	pull      bool // the devices get a doorbell
 	collapse  string
 	key       string    // for idempotency
 	notBefore time.Time // zero means now
@@ -77,7 +80,7 @@ func DecodeRequest(body []byte) (*Request, error) {
 // check returns the push that r asks for, at now. largest is the most bytes that a message may take.
 func (r *Request) check(app string, now time.Time, largest int) (*push, *Fault) {
 	p := &push{app: app, to: r.To, collapse: r.CollapseKey, key: r.IdempotencyKey}
-	for _, step := range []func(*push) *Fault{r.checkRecipients, r.checkPayload, r.checkProperties, r.checkKeys, r.checkPace} {
+	for _, step := range []func(*push) *Fault{r.checkRecipients, r.checkPayload, r.checkProperties, r.checkKeys, r.checkManner, r.checkPace} {
 		if f := step(p); f != nil {
 			return nil, f
 		}
@@ -86,6 +89,9 @@ func (r *Request) check(app string, now time.Time, largest int) (*push, *Fault) 
 		return nil, f
 	}
 	longest := len(p.topic)
+	if p.pull {
+		longest = max(longest, fetchTopicLength)
+	}
 	for _, id := range p.devices {
 		longest = max(longest, len(inbox)+len(id))
 	}
@@ -239,6 +245,24 @@ func (r *Request) checkKeys(p *push) *Fault {
 		return fault(Wrong, "collapse_key", "only for QoS 1: at QoS 0 nothing waits, and at QoS 2 a device may have begun to receive what waits")
 	case len(r.IdempotencyKey) > maxKey || !isText(r.IdempotencyKey):
 		return fault(Wrong, "idempotency_key", "must be text of at most %d bytes", maxKey)
+	}
+	return nil
+}
+
+// checkManner checks priority and mode.
+func (r *Request) checkManner(p *push) *Fault {
+	p.message.Urgent, p.pull = r.Priority == "high", r.Mode == "pull"
+	switch urgent := p.message.Urgent; {
+	case !urgent && r.Priority != "" && r.Priority != "normal":
+		return fault(Wrong, "priority", "%.40q is neither normal nor high", r.Priority)
+	case urgent && p.topic != "":
+		return fault(Wrong, "priority", "high is only for devices and groups: the messages of a topic keep their order")
+	case urgent && p.message.QoS == 2:
+		return fault(Wrong, "priority", "high is only for QoS 0 and 1: messages with QoS 2 keep their order")
+	case !p.pull && r.Mode != "" && r.Mode != "push":
+		return fault(Wrong, "mode", "%.40q is neither push nor pull", r.Mode)
+	case p.pull && r.Retain:
+		return fault(Wrong, "mode", "a doorbell can't be retained: it would outlive its body")
 	}
 	return nil
 }

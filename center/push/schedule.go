@@ -28,6 +28,7 @@ type scheduled struct {
 	Properties []byte   `json:"properties,omitempty"`
 	QoS        byte     `json:"qos"`
 	Retain     bool     `json:"retain,omitempty"`
+	Urgent     bool     `json:"urgent,omitempty"`
 	Expires    int64    `json:"expires,omitempty"` // ms since 1970; 0 means never
 	Collapse   string   `json:"collapse,omitempty"`
 }
@@ -46,7 +47,7 @@ func (s *Service) postpone(sg *sending) {
 	m := &sg.message
 	p := scheduled{
 		App: sg.app, ID: sg.id, Group: sg.group, Topic: sg.topic, Payload: m.Payload, Properties: m.Properties,
-		QoS: byte(m.QoS), Retain: m.Retain, Collapse: sg.collapse,
+		QoS: byte(m.QoS), Retain: m.Retain, Urgent: m.Urgent, Collapse: sg.collapse,
 	}
 	if !m.Expires.IsZero() {
 		p.Expires = m.Expires.UnixMilli()
@@ -181,7 +182,7 @@ func (s *Service) sendScheduled(ctx context.Context, v broker.Value) *Fault {
 	b, outcome := newBarrier(), Outcome{}
 	sg := &sending{id: p.ID, barrier: b, outcome: &outcome, push: &push{
 		app: p.App, devices: p.Devices, group: p.Group, topic: p.Topic, collapse: p.Collapse,
-		message: broker.Message{Payload: p.Payload, Properties: p.Properties, QoS: broker.QoS(p.QoS), Retain: p.Retain, Expires: timeOf(p.Expires)},
+		message: broker.Message{Payload: p.Payload, Properties: p.Properties, QoS: broker.QoS(p.QoS), Retain: p.Retain, Urgent: p.Urgent, Expires: timeOf(p.Expires)},
 	}}
 	if p.Group != "" {
 		var f *Fault

@@ -35,33 +35,14 @@ const maxRecipients = MaxMembers
 // are on disk, or otherwise safe with those who should get them. With wait, it blocks for at most that
 // time longer, until the devices have acknowledged them.
 func (s *Service) Send(ctx context.Context, app string, wait time.Duration, requests ...*Request) []Outcome {
-	now := s.cfg.Now()
-	outcomes := make([]Outcome, len(requests))
+	outcomes, b := make([]Outcome, len(requests)), newBarrier()
 	all := make([]*sending, 0, len(requests))
-	b, room := newBarrier(), maxRecipients
 	for i, r := range requests {
-		p, f := r.check(app, now, s.cfg.Largest)
-		if f == nil && s.cfg.GroupTopics && strings.HasPrefix(p.topic, "group/") {
-			f = fault(Wrong, "to.topic", "use to.group for a message to a group")
-		}
-		if f != nil {
-			outcomes[i].Fault = f
-			continue
-		}
-		sg := &sending{push: p, barrier: b, outcome: &outcomes[i], waits: wait > 0}
-		all = append(all, sg)
-		if p.key != "" && !s.claim(ctx, sg, r) {
-			continue
-		}
-		sg.id = s.newID()
-		if sg.claim != nil {
-			sg.claim.id = sg.id
-		}
-		s.begin(ctx, sg, room)
-		if sg.begun {
-			room -= len(sg.devices)
+		if sg := (&sending{barrier: b, outcome: &outcomes[i], waits: wait > 0}); s.admit(sg, app, r) {
+			all = append(all, sg)
 		}
 	}
+	s.beginAll(ctx, all)
 	b.finish()
 	if !s.await(b) { // nobody may ever say what has become of them
 		for _, sg := range all {
@@ -73,6 +54,9 @@ func (s *Service) Send(ctx context.Context, app string, wait time.Duration, requ
 	for _, sg := range all {
 		if sg.begun {
 			s.conclude(ctx, sg)
+		}
+		if sg.shelved != nil && sg.outcome.Fault != nil && (sg.topic == "" || sg.deliveries == nil) { // of a topic, some may have the doorbell
+			s.dropBody(pushKey{app, sg.id}, nil)
 		}
 		if sg.claim != nil && sg.begun && sg.outcome.Answer != nil {
 			s.saveClaim(sg.claim) // all keys go to the disk together
@@ -94,6 +78,43 @@ func (s *Service) Send(ctx context.Context, app string, wait time.Duration, requ
 	return outcomes
 }
 
+// admit checks a request, and begins to look up its idempotency key. It reports whether the request is
+// valid.
+func (s *Service) admit(sg *sending, app string, r *Request) bool {
+	p, f := r.check(app, s.cfg.Now(), s.cfg.Largest)
+	if f == nil && s.cfg.GroupTopics && strings.HasPrefix(p.topic, "group/") {
+		f = fault(Wrong, "to.topic", "use to.group for a message to a group")
+	}
+	if sg.push, sg.outcome.Fault = p, f; f == nil && p.key != "" {
+		s.claim(sg, r)
+	}
+	return f == nil
+}
+
+// beginAll gives IDs to the pushes that are new, and begins them in their order. Each step is taken for
+// all before the next, so that a batch waits for the Store no more often than a single push.
+func (s *Service) beginAll(ctx context.Context, all []*sending) {
+	fresh := make([]*sending, 0, len(all))
+	for _, sg := range all {
+		if sg.key != "" && !s.isNew(ctx, sg) {
+			continue
+		}
+		sg.id, fresh = s.newID(), append(fresh, sg)
+		if sg.claim != nil {
+			sg.claim.id = sg.id
+		}
+		if sg.pull {
+			s.shelveBody(sg)
+		}
+	}
+	room := maxRecipients
+	for _, sg := range fresh {
+		if s.begin(ctx, sg, room); sg.begun {
+			room -= len(sg.devices)
+		}
+	}
+}
+
 // sending is a push on its way to the broker.
 type sending struct {
 	*push
@@ -101,6 +122,7 @@ type sending struct {
 	barrier    *barrier
 	outcome    *Outcome
 	begun      bool
+	shelved    written // gets the result of storing the body; nil without the mode pull
 	deliveries []delivery
 	waits      bool   // the caller waits until the devices have the message
 	wait       *wait  // nil if nobody waits, or not for devices
@@ -175,6 +197,11 @@ func (s *Service) await(b *barrier) bool {
 // begin hands the message to the broker, or to the schedule, unless it is for more than room devices.
 // It does not wait for the disk.
 func (s *Service) begin(ctx context.Context, sg *sending, room int) {
+	if sg.pull {
+		if sg.outcome.Fault = sg.shelved.wait(ctx); sg.outcome.Fault != nil {
+			return
+		}
+	}
 	if sg.pace != nil {
 		s.beginJob(ctx, sg)
 		return
@@ -196,7 +223,7 @@ func (s *Service) begin(ctx context.Context, sg *sending, room int) {
 			s.postpone(sg)
 			return
 		}
-		if sg.group != "" || len(sg.devices) > 1 || sg.topic != "" {
+		if sg.group != "" || len(sg.devices) > 1 || sg.topic != "" || sg.pull {
 			sg.barrier.add()
 			s.addOverview(pushKey{sg.app, sg.id}, s.overviewOf(sg), sg.barrier)
 		}
@@ -212,7 +239,7 @@ func (s *Service) begin(ctx context.Context, sg *sending, room int) {
 // overviewOf returns what is stored of sg.
 func (s *Service) overviewOf(sg *sending) *overview {
 	now := s.cfg.Now()
-	o := &overview{To: sg.to, Devices: len(sg.devices), KeepTill: now.Add(s.cfg.Keep).UnixMilli()}
+	o := &overview{To: sg.to, Devices: len(sg.devices), Pull: sg.pull, KeepTill: now.Add(s.cfg.Keep).UnixMilli()}
 	o.To.Devices = nil // each has a fact of its own
 	if !sg.notBefore.IsZero() {
 		o.DueAt = sg.notBefore.UnixMilli()

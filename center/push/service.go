@@ -51,6 +51,7 @@ type Service struct {
 	counts     counts
 	tally      tally
 	relays     relays
+	fetches    fetches
 	recalls    recalls
 	schedule   schedule
 	jobQueues  jobQueues
@@ -98,6 +99,7 @@ func (s *Service) Close() {
 	s.broker = nil
 	s.use.Unlock()
 	s.relays.close()
+	s.fetches.close()
 	if started {
 		close(s.ended)
 		s.work.Wait()
@@ -148,12 +150,26 @@ func isID(id string) bool {
 
 // load reads a value of the Store. It blocks.
 func (s *Service) load(ctx context.Context, app, key string) ([]byte, *Fault) {
-	type result struct {
-		value []byte
-		err   error
-	}
-	got := make(chan result, 1)
-	s.cfg.Store.LoadValue(app, key, func(v []byte, err error) { got <- result{v, err} })
+	return s.ask(app, key).wait(ctx)
+}
+
+// asked is a value that the Store is reading.
+type asked chan loaded
+
+type loaded struct {
+	value []byte
+	err   error
+}
+
+// ask begins to read a value. It does not block.
+func (s *Service) ask(app, key string) asked {
+	got := make(asked, 1)
+	s.cfg.Store.LoadValue(app, key, func(v []byte, err error) { got <- loaded{v, err} })
+	return got
+}
+
+// wait returns the value, or nil if there is none. Call it once.
+func (got asked) wait(ctx context.Context) ([]byte, *Fault) {
 	select {
 	case r := <-got:
 		return r.value, storeFault(r.err)

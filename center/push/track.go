@@ -17,7 +17,7 @@ const counted = '+'
 func (s *Service) Track(e broker.Tracked) {
 	id := e.Message.ID
 	if id[len(id)-1] == counted {
-		s.counts.add(e.App, id[:len(id)-1], &e)
+		s.counts.change(pushKey{e.App, id[:len(id)-1]}, func(n *Counts) { n.count(e.Event) })
 		return
 	}
 	now := s.cfg.Now().UnixMilli()

@@ -32,6 +32,8 @@ Examples:
   holdfast push --broadcast -m update --rate 1000        see holdfast jobs
   holdfast push --topic news -m hello                    everybody who subscribes to it
   holdfast push --device phone-7 -m 2:1 --collapse-key score
+  holdfast push --device phone-7 -m fire --priority high
+  holdfast push --device phone-7 -f map.png --mode pull
   holdfast push --device phone-7 -m wake --not-before 2030-01-01T07:00:00+01:00
   holdfast push --status 01JEXAMPLE0000000000000000      what has become of a message
   holdfast push --withdraw 01JEXAMPLE0000000000000000    take it back where it still waits
@@ -64,6 +66,8 @@ func addPushFlags(fs *pflag.FlagSet) *pushFlags {
 	fs.IntVarP(&f.qos, "qos", "q", 1, "`QoS`: 0, 1 or 2")
 	fs.DurationVar(&f.ttl, "ttl", 0, "let the message expire after this time, in whole seconds; 0 means never")
 	fs.BoolVar(&r.Retain, "retain", false, "keep the message for later subscribers of the topic")
+	fs.StringVar(&r.Priority, "priority", "", "with `high`, the message goes before all others that wait for the device")
+	fs.StringVar(&r.Mode, "mode", "", "with `pull`, devices get a doorbell with a key, and fetch the message when they want")
 	fs.StringVar(&r.CollapseKey, "collapse-key", "", "replace the older message with the same `key` that still waits")
 	fs.StringVar(&r.NotBefore, "not-before", "", "send the message at this `time`, as in 2030-01-01T07:00:00+01:00")
 	fs.IntVar(&r.Rate, "rate", 0, "send to this `number` of devices a second; holdfast jobs shows the progress")
@@ -209,6 +213,9 @@ func (f *pushFlags) showStatus(ctx context.Context, tool *apiTool, q url.Values,
 			writeReceipts(table, &m, first)
 		}
 		if m.Next == "" {
+			if m.Fetched != nil && f.format != "json" {
+				fmt.Fprintf(table, "fetched\t%d\n", *m.Fetched)
+			}
 			return table.Flush()
 		}
 		q.Set("after", m.Next)
