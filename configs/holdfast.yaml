@@ -86,6 +86,9 @@ apps: {}
 # {orders: {url: https://shop.example/mqtt, topics: [orders/+], secret_file: /etc/holdfast/orders.secret}}.
 webhooks: {}
 
+# Links to other MQTT brokers, as in {cloud: {url: mqtts://mqtt.example, topics: [sensors/# out, commands/# in]}}.
+bridges: {}
+
 # What the node does when it has too much to do: protect, watch (only show the level) or off.
 overload:
   mode: protect

@@ -76,6 +76,9 @@ func (n *Node) prepare() (err error) {
 		settings.Hooks = append(settings.Hooks, bans)
 	}
 	settings.Hooks = append(settings.Hooks, n.cfg.Hooks...)
+	if n.bridges, err = newBridges(&settings, c, n.cfg.Log); err != nil {
+		return err
+	}
 	n.brokers, n.rates = settings, rates
 
 	s := &c.Broker
@@ -124,7 +127,7 @@ func (n *Node) register(metrics prometheus.Registerer) error {
 	shown := center.Node{
 		Engine: n.engine, Logins: n.logins,
 		Listeners: n.connections, Refusals: n.refusals, Version: n.cfg.Version, Certificates: n.expiries,
-		Sources: []metric.Source{measured(n.measure), n.admission, n.guard},
+		Sources: []metric.Source{measured(n.measure), n.admission, n.guard, n.bridges},
 	}
 	if n.disk != nil {
 		shown.Store = n.disk

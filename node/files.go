@@ -35,7 +35,7 @@ func opens[T any](open func(path string) (T, error)) func(string) error {
 // changes nothing, and blocks until all files are read.
 func CheckFiles(c *config.Config) error {
 	a := &c.Auth
-	faults := []error{checkCertificate(&c.TLS), checkEach([]namedFile{
+	faults := []error{checkCertificate(&c.TLS), checkBridgeFiles(c.Bridges), checkEach([]namedFile{
 		{"tls.ca", c.TLS.CA, checkCA},
 		{"auth.password_file", a.PasswordFile, opens(func(path string) (*auth.PasswordFile, error) { return auth.OpenPasswordFile(path, 0) })},
 		{"auth.scram_file", a.ScramFile, opens(auth.OpenScramFile)},

@@ -25,6 +25,7 @@ type home struct {
 	push     *push.Service     // nil if the Store keeps no values
 	webhooks *webhook.Service  // likewise
 	presence *presence.Watcher // nil if nobody wants to know
+	links    links
 
 	ctx     context.Context // of the background work; close ends it
 	stopped context.CancelFunc
@@ -54,14 +55,18 @@ func (n *Node) openHome(settings broker.Config) (*home, error) {
 }
 
 // startServices starts all that publishes or subscribes in h by itself.
-func (n *Node) startServices(h *home) error {
+func (n *Node) startServices(h *home) (err error) {
 	if h.push != nil {
 		h.push.Start(h.broker)
 	}
 	if h.presence != nil {
 		h.presence.Start(h.broker)
 	}
-	return n.startWebhooks(h)
+	if err := n.startWebhooks(h); err != nil {
+		return err
+	}
+	h.links, err = n.bridges.start(h.ctx, h.broker, h.store, nil) // last: they bring messages for the others
+	return err
 }
 
 // run runs each of fs in the background until h is closed.
@@ -88,6 +93,7 @@ func (h *home) stopLogins() {
 
 // close ends the services and the Broker. The connections must have ended.
 func (h *home) close() {
+	h.links.close()
 	h.native.close()
 	if h.webhooks != nil {
 		h.webhooks.Close()

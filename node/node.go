@@ -48,6 +48,7 @@ type Node struct {
 	own       broker.Store  // of a single node; closed at the end unless it is cfg.Store
 	guard     *guard
 	rates     *limits.Throttle
+	bridges   *bridges
 	admission *admission
 	open      map[string]*netloop.Listener // by URL
 	// certificates has a function for each listener with certificate files, by URL. It returns when

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,6 +34,12 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Webhooks = config.Webhooks{"orders": {URL: "https://shop.example/", Topics: []string{"nobody/publishes/this"}, SecretFile: secret}}
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	c.Bridges = config.Bridges{"cloud": {URL: "mqtt://" + silent.Addr().String(), Topics: []string{"nobody/publishes/this"}}}
 	c.API, c.Listen = "off", []string{"mqtt://127.0.0.1:0", "mqtts://127.0.0.1:0", "auto://127.0.0.1:0?protocols=miop,ximp"}
 	n, err := node.New(node.Config{Settings: c, Metrics: registry})
 	if err != nil {

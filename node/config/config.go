@@ -104,6 +104,11 @@ type Config struct {
 	// of YAML, as in the example.
 	Webhooks Webhooks `yaml:"webhooks" doc:"first" example:"{orders: {url: https://shop.example/mqtt, topics: [orders/+], secret_file: /etc/holdfast/orders.secret}}"`
 
+	// Bridges links the node to other MQTT brokers. Each has a name, the `url` of the remote broker, and
+	// `topics` as mosquitto writes them. docs/bridges.md explains them and has the other keys. In the
+	// environment it is one line of YAML, as in the example.
+	Bridges Bridges `yaml:"bridges" doc:"first" example:"{cloud: {url: mqtts://mqtt.example, topics: [sensors/# out, commands/# in]}}"`
+
 	// API is the HOST:PORT of the HTTP API, `https://HOST:PORT` for TLS with the certificate of tls, or
 	// `off`. Callers on other machines need a key for paths
 	// below /v1/, unless there is none and allow_anonymous is set: see `holdfast apikey`.
@@ -628,6 +633,7 @@ func Default() *Config {
 		LogFormat: "text",
 		Apps:      Apps{},
 		Webhooks:  Webhooks{},
+		Bridges:   Bridges{},
 		Auth:      Auth{HTTPTimeout: 2 * time.Second, FailuresExempt: []string{}, ForbiddenPublish: Refuse},
 		Cluster:   defaultCluster(),
 		Overload: Overload{

@@ -29,6 +29,7 @@ func TestGoodFiles(t *testing.T) {
 			AllowAnonymous: true,
 			Apps:           Apps{"meters": {MaxConnections: new(1000), MaxQueuedBytes: new(Size(1 << 30)), ClientMessages: new(0)}},
 			Webhooks:       Webhooks{"orders": {URL: "http://127.0.0.1:9/", Plain: true, Topics: []string{"orders/+"}, SecretFile: "secret", App: "shop"}},
+			Bridges:        Bridges{"cloud": {URL: "mqtt://127.0.0.1:9", Version: "5", Topics: []string{`sensors/# out 1 "" site/`}}},
 			Auth:           Auth{HTTPTimeout: 2 * time.Second, FailuresExempt: []string{"10.1.0.0/16", "2001:db8::1"}, ForbiddenPublish: Refuse},
 			Broker: Broker{
 				Loops: 4, MaxInflight: 20, MaxQueuedMessages: 500, MaxQueuedBytes: 2 << 20, MaxWaitingMessages: 70, MaxWaitingBytes: 3 << 20,

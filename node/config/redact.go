@@ -15,6 +15,7 @@ func (c *Config) Redacted() *Config {
 	shown := *c
 	shown.Auth.HTTPURL = redactURL(c.Auth.HTTPURL)
 	shown.Auth.JWTKeysURL = redactURL(c.Auth.JWTKeysURL)
+	shown.Bridges = c.Bridges.redacted()
 	shown.Webhooks = maps.Clone(c.Webhooks)
 	for name, h := range shown.Webhooks {
 		h.URL = redactURL(h.URL)

@@ -79,7 +79,7 @@ func defaultText(s setting) string {
 	switch v := s.value.Interface().(type) {
 	case []string:
 		text = strings.Join(v, ",")
-	case Subscriptions, Apps, Webhooks:
+	case Subscriptions, Apps, Webhooks, Bridges:
 		text = ""
 	case time.Duration: // 168h, not 168h0m0s
 		for _, zero := range []string{"m0s", "h0m"} {
@@ -107,7 +107,7 @@ func valueKind(v reflect.Value) string {
 		return "number"
 	case string:
 		return "text"
-	case Apps, Webhooks:
+	case Apps, Webhooks, Bridges:
 		return "section"
 	}
 	return "list"
@@ -177,7 +177,7 @@ var ourPage = regexp.MustCompile(`docs/(\w+\.md)`)
 func fieldComments(t *testing.T, typ reflect.Type) map[string]string {
 	t.Helper()
 	docs := make(map[string]string) // by Type.Field
-	for _, file := range []string{"config.go", "native.go", "dispatch.go", "webhooks.go"} {
+	for _, file := range []string{"config.go", "native.go", "dispatch.go", "webhooks.go", "bridges.go"} {
 		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)

@@ -73,6 +73,12 @@ func (s setting) set(text string) error {
 			return err
 		}
 		*p = hooks
+	case *Bridges:
+		bridges, err := parseNamed[Bridges](text, "url: mqtts://HOST, topics: [TOPIC out]")
+		if err != nil {
+			return err
+		}
+		*p = bridges
 	case *Size:
 		size, err := ParseSize(text)
 		if err != nil {

@@ -41,6 +41,7 @@ func (c *Config) Validate() error {
 	c.Limits.check(&f, c.Broker.MaxPacketSize)
 	c.Apps.check(&f, c.Broker.MaxPacketSize)
 	c.Webhooks.check(&f)
+	c.Bridges.check(&f)
 	c.Overload.check(&f)
 	c.Cluster.check(&f, c.Data)
 	if c.Data == "" {

@@ -60,3 +60,9 @@ apps:
   meters: {max_connections: 1000, max_queued_bytes: 1GiB, client_messages: 0}
 webhooks:
   orders: {url: "http://127.0.0.1:9/", plain: true, topics: [orders/+], secret_file: secret, app: shop}
+bridges:
+  cloud:
+    url: mqtt://127.0.0.1:9
+    version: 5
+    topics:
+      - sensors/# out 1 "" site/
