@@ -117,16 +117,22 @@ func (op *publishOp) lack(who any) {
 	}
 }
 
+// allLacking returns those who lack the message, or more than missed.MaxLack of them.
+func (op *publishOp) allLacking() map[any]struct{} {
+	all := make(map[any]struct{})
+	for l := op.lacking.Load(); l != nil && len(all) <= missed.MaxLack; l = l.next {
+		all[l.who] = struct{}{}
+	}
+	return all
+}
+
 // refused remembers who lacks the message of op. late means that the publisher hears of the refusal
 // only after Publish has returned, and may have sent something else since.
 func (op *publishOp) refused(late bool) {
 	if op.from == nil || op.msg == nil {
 		return
 	}
-	m := &missed.Message{Print: op.msg.print(), Lack: make(map[any]struct{}), Since: op.subscribed, Passed: late}
-	for l := op.lacking.Load(); l != nil && len(m.Lack) <= missed.MaxLack; l = l.next {
-		m.Lack[l.who] = struct{}{}
-	}
+	m := &missed.Message{Print: op.msg.print(), Lack: op.allLacking(), Since: op.subscribed, Passed: late}
 	b := op.from.app.broker
 	b.missed.Add(missedKey(op.from, op.msg.TopicName), m, b.deadlines.now())
 }

@@ -83,6 +83,10 @@ type Config struct {
 	// Groups takes the messages that are published to "group/{Name}". nil means that these are ordinary
 	// topics.
 	Groups Groups
+	// Router connects the Broker with the other shards of a cluster. The Store must then be a ValueStore.
+	// nil means that the Broker stands alone.
+	Router Router
+
 	// Hooks see and change what happens in the broker. They are called in this order. Without hooks
 	// there is no cost.
 	Hooks []Hook

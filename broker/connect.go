@@ -77,6 +77,11 @@ type Connected struct {
 // the Session must be loaded from the Store or its record written to disk. Messages flow once the
 // front has called Session.Start.
 func (b *Broker) Connect(sc *Scratch, c *Connect, done func(Connected)) {
+	if (!c.Internal || c.Expiry > 0) && !b.IsHome(c.ClientID) {
+		done(Connected{Err: ErrNotHome})
+		return
+	}
+	done = b.announcing(c, done)
 	if err := b.mayEnter(c); err != nil {
 		done(Connected{Err: err})
 		return

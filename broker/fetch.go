@@ -13,18 +13,21 @@ type Fetcher interface {
 // FetchPrefix begins the Topic Names of requests to a Fetcher.
 const FetchPrefix = "$pull/"
 
-// fetch passes the message to the Fetcher, if it is a request for that.
-func (p *publishing) fetch() bool {
+// fetches reports whether the message is a request for the Fetcher.
+func (p *publishing) fetches() bool {
 	if !strings.HasPrefix(p.Message.TopicName, FetchPrefix) || p.Session == nil {
 		return false
 	}
-	f, ok := p.App.broker.cfg.Tracker.(Fetcher)
-	if ok {
-		op, m := p.waits(), p.Message.Keep()
-		p.relayed = true
-		f.Fetch(p.App, p.Session.clientID, m.TopicName[len(FetchPrefix):], m, op)
-	}
+	_, ok := p.App.broker.cfg.Tracker.(Fetcher)
 	return ok
+}
+
+// fetch passes such a request on.
+func (p *publishing) fetch() Result {
+	op, m := p.waits(), p.Message.Keep()
+	p.relayed = true
+	p.App.broker.cfg.Tracker.(Fetcher).Fetch(p.App, p.Session.clientID, m.TopicName[len(FetchPrefix):], m, op)
+	return Accepted
 }
 
 // Reply gives m to one client as if it had subscribed to the Topic Name, and to nobody else. It does not

@@ -87,7 +87,7 @@ func (l *leftovers) settle(sc *Scratch) {
 	s := l.session
 	b := s.app.broker
 	for _, sub := range l.subs {
-		s.app.index.Unsubscribe(sub.TopicFilter, s)
+		s.app.removeFromIndex(sub.TopicFilter, s)
 	}
 	for _, it := range l.shared {
 		s.app.handOn(sc, it)

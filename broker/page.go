@@ -110,7 +110,7 @@ func (p pageRequest) add(sc *Scratch, es []Entry, more bool) {
 		}
 		it.dup = it.dup || s.lane().flies(e.Seq)
 		if e.Group != "" {
-			it.group = s.app.index.Group(e.Group)
+			it.group = s.app.group(e.Group)
 		}
 		b.queued.Push(it)
 		b.bytes += e.Message.size()
@@ -125,7 +125,7 @@ func (p pageRequest) add(sc *Scratch, es []Entry, more bool) {
 // during, or instead of, the scan that would have handed it on.
 func (p pageRequest) handOn(sc *Scratch, e *Entry) {
 	s := p.session
-	g := s.app.index.Group(e.Group)
+	g := s.app.group(e.Group)
 	if g == nil {
 		s.dropped(sc, e.Message, DropSessionEnd)
 		return

@@ -9,12 +9,12 @@ import (
 
 // passOnce is pass for a QoS 2 publish. The message and its receipt are stored together, or neither
 // is.
-func (p *publishing) passOnce(verdict Interception) Result {
+func (p *publishing) passOnce(verdict Interception, keeper receiptStore) Result {
 	st := p.sc.broker.store
 	tx := st.Begin()
 	p.given = slices.Clone(p.had)
 	result := p.pass(verdict)
-	p.storeReceipt(result)
+	p.storeReceipt(result, keeper)
 	st.End(tx)
 	p.settle()
 	return result
@@ -23,13 +23,14 @@ func (p *publishing) passOnce(verdict Interception) Result {
 // storeReceipt stores that the publish was accepted. If a Session has yet to take the message, the
 // receipt lists the mailboxes that have it. That of a message to a group lists none: after a crash, a
 // repetition goes to all its devices again.
-func (p *publishing) storeReceipt(result Result) {
-	switch st := p.sc.broker.store; {
+func (p *publishing) storeReceipt(result Result, st receiptStore) {
+	switch {
+	case p.forwarded:
 	case !result.OK() && len(p.given) > 0:
 		st.RemoveReceipt(p.box, p.PacketID, p.waits())
 	case !result.OK():
 	case len(p.parkedAt) > 0 || p.relayed:
-		rc := &publishReceipt{owner: p.Session, box: p.box, id: p.PacketID, print: p.print}
+		rc := &publishReceipt{store: p.sc.broker.store, keeper: st, owner: p.Session, box: p.box, id: p.PacketID, print: p.print}
 		rc.given.Add(p.given...)
 		if rc.print == 0 {
 			rc.print = p.Message.print()
@@ -53,15 +54,20 @@ func (p *publishing) settle() {
 
 // publishReceipt is the receipt of a QoS 2 publish that some Sessions have yet to take.
 type publishReceipt struct {
-	owner *Session
-	box   Mailbox
-	id    PacketID
-	print uint64
+	store  Store
+	keeper receiptStore
+	owner  *Session // nil if the publisher is in another shard
+	box    Mailbox
+	id     PacketID
+	print  uint64
 
 	mu        sync.Mutex          // guards the fields below
 	given     parts.List[Mailbox] // mailboxes that have the message
 	forgotten bool                // see forget
 }
+
+// ended reports whether the publisher's Session has ended, and its receipts with it.
+func (r *publishReceipt) ended() bool { return r.owner != nil && r.owner.epoch.Load() == 0 }
 
 // begin makes op wait for r, too, and records which mailboxes already have the message. The Store
 // may have failed for one of them before op knew r.
@@ -79,13 +85,13 @@ func (r *publishReceipt) begin(op *publishOp) {
 // give calls put, which stores the message in mailbox mb, and records in the same transaction that
 // mb has it.
 func (r *publishReceipt) give(mb Mailbox, put func()) {
-	if r.owner.epoch.Load() == 0 { // its Session has ended
+	if r.ended() {
 		put()
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	st := r.owner.app.broker.store
+	st := r.store
 	tx := st.Begin()
 	r.given.Add(mb)
 	r.noteLocked()
@@ -100,7 +106,7 @@ func (r *publishReceipt) noteLocked() {
 		return
 	}
 	if n, given := r.given.Next(); given != nil {
-		r.owner.app.broker.store.AddPartialReceipt(r.box, r.id, n, PartialReceipt{Print: r.print, Given: given}, &receiptPart{r, n})
+		r.keeper.AddPartialReceipt(r.box, r.id, n, PartialReceipt{Print: r.print, Given: given}, &receiptPart{r, n})
 	}
 }
 
@@ -121,8 +127,8 @@ func (r *publishReceipt) forget() {
 		return
 	}
 	r.forgotten = true
-	if r.owner.epoch.Load() != 0 { // else the Session has ended, and its receipts with it
-		r.owner.app.broker.store.RemoveReceipt(r.box, r.id, nil)
+	if !r.ended() {
+		r.keeper.RemoveReceipt(r.box, r.id, nil)
 	}
 }
 

@@ -57,6 +57,8 @@ type Publish struct {
 	PacketID PacketID
 	Dup      bool // the client may have sent the message before
 	Bridge   bool // for hooks, as in Publication
+	// Local keeps the message in this shard of a cluster, for a caller that publishes it in each.
+	Local bool
 	// Deferrer creates the Completion. nil if nobody waits for the result.
 	Deferrer Deferrer
 

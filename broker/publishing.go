@@ -35,6 +35,11 @@ type publishing struct {
 	given    []Mailbox  // mailboxes that have the message
 	parkedAt []*Session // Sessions that have yet to take it
 	relayed  bool       // the devices of a group, or the Fetcher, have yet to take it
+
+	// In a cluster.
+	forwarded bool     // the Router has it, and stores the receipt: see forward.go
+	arrival   *Arrival // it comes from the Router; else nil
+	sender    *Session // has published it, for No Local; nil if that is not here
 }
 
 // Publish offers the message to every Session that is owed it, and stores it if it is to be
@@ -45,7 +50,7 @@ func (b *Broker) Publish(sc *Scratch, what *Publish) Result {
 	if m.QoS > 0 && m.Published == 0 {
 		m.Published = b.cfg.Clock.Now().UnixMilli()
 	}
-	p := publishing{sc: sc, Publish: *what, attended: what.Deferrer != nil}
+	p := publishing{sc: sc, Publish: *what, attended: what.Deferrer != nil, sender: what.Session}
 	if s := what.Session; s != nil {
 		if s.epoch.Load() != what.Epoch {
 			return Stale
@@ -68,7 +73,7 @@ func (b *Broker) Publish(sc *Scratch, what *Publish) Result {
 		verdict = p.intercept(h)
 	}
 	if p.box != 0 {
-		return p.conclude(p.passOnce(verdict))
+		return p.conclude(p.passOnce(verdict, b.store))
 	}
 	return p.conclude(p.pass(verdict))
 }
@@ -84,8 +89,16 @@ func (p *publishing) pass(verdict Interception) Result {
 		return Accepted
 	case Pass:
 	}
-	p.sc.broker.passes(p.App, p.Message)
-	result := p.route()
+	var result Result
+	switch {
+	case p.arrival != nil:
+		return p.arrive()
+	case p.sc.broker.cfg.Router != nil && p.leaves():
+		result = p.forward()
+	default:
+		p.sc.broker.passes(p.App, p.Message)
+		result = p.route()
+	}
 	if result == NoSubscribers && p.sc.tracing() {
 		p.trace("unmatched")
 	}
@@ -104,14 +117,14 @@ func (p *publishing) route() Result {
 	if group, ok := a.broker.groupOf(m.TopicName); ok {
 		return p.relay(group)
 	}
-	if p.fetch() {
-		return Accepted
+	if p.fetches() {
+		return p.fetch()
 	}
 	if p.Session != nil && (m.Retain || a.namesPublishers.Load()) {
 		m.Publisher = p.Session.clientID
 	}
 	result := Accepted
-	if m.Retain {
+	if m.Retain && (p.arrival == nil || isSystem(m.TopicName)) { // else the Router has seen to it
 		if result = p.retain(); !result.OK() {
 			return result
 		}
@@ -130,8 +143,12 @@ func (p *publishing) offerAll(m *Message, log uint64) Result {
 	subscribed := p.App.subscribed.Load()
 	to := p.sc.lendMatches()
 	defer p.sc.returnMatches(to)
-	p.App.index.Match(m.TopicName, p.Session, to)
-	n := len(to.Subs) + len(to.Shared)
+	p.App.index.Match(m.TopicName, p.sender, to)
+	n := 0
+	if p.arrival != nil {
+		n = p.narrow(m, to)
+	}
+	n += len(to.Subs) + len(to.Shared)
 	if n > 1 && m.QoS > 0 {
 		m.share()
 		if log == 0 {
@@ -271,8 +288,8 @@ func (op *publishOp) finish(r Result) {
 	if op.left.Add(-1) > 0 {
 		return
 	}
-	if rc := op.receipt.Load(); rc != nil && rc.owner.epoch.Load() != 0 { // else the Session has ended
-		st := rc.owner.app.broker.store
+	if rc := op.receipt.Load(); rc != nil && !rc.ended() {
+		st := rc.keeper
 		op.receipt.Store(nil)
 		op.left.Store(1)
 		if Result(op.worst.Load()).OK() {

@@ -72,6 +72,14 @@ func (rs *receipts) begin(p *Publish) (result Result, given []Mailbox) {
 	return Accepted, given
 }
 
+// begun records what a repetition of a pending publish must know, should it be refused: see Forward.Record.
+func (rs *receipts) begun(id PacketID, p PartialReceipt) {
+	if r := rs.m[id]; r.pending {
+		r.partial = p
+		rs.m[id] = r
+	}
+}
+
 // conclude records whether a pending publish was accepted. It returns the receipt as it was, or the
 // zero value if no publish is pending under that identifier.
 func (rs *receipts) conclude(id PacketID, accepted bool) receipt {
@@ -81,6 +89,8 @@ func (rs *receipts) conclude(id PacketID, accepted bool) receipt {
 		return receipt{}
 	case accepted && r.forget == nil:
 		rs.m[id] = receipt{}
+	case len(r.partial.Given) > 0 && r.forget == nil: // other shards may have it
+		rs.m[id] = receipt{restored: true, partial: r.partial}
 	default: // if the message was not taken, a repetition is a new publish
 		rs.drop(id)
 	}

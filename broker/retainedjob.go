@@ -18,6 +18,7 @@ type retainedJob struct {
 	more    bool            // others may follow the page
 	through string          // if so, they come after this Topic Name
 	fetched bool            // the page has been read from the Store
+	far     *farJob         // nil unless the pages come from a Router
 }
 
 type foundRetained struct {

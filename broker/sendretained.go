@@ -13,10 +13,10 @@ func (l *lookup) scheduleRetained(sub Subscribe, isNew bool) {
 	case at >= 0 && none:
 		l.backlog.jobs[at].sub = sub
 	case at >= 0:
-		l.backlog.jobs[at] = retainedJob{sub: sub}
-	case !none && l.app.retained.Len() > 0:
+		l.backlog.jobs[at] = l.newRetainedJob(sub)
+	case !none && (l.app.retained.Len() > 0 || l.app.broker.cfg.Router != nil):
 		b := l.pending()
-		b.jobs = append(b.jobs, retainedJob{sub: sub})
+		b.jobs = append(b.jobs, l.newRetainedJob(sub))
 		if l.answers != nil {
 			l.answers[sub.TopicFilter] = len(b.jobs) - 1
 		}
@@ -32,6 +32,10 @@ func (s *Session) runJobs(sc *Scratch) {
 			return
 		}
 		job := &b.jobs[0]
+		if len(job.page) == 0 && job.far != nil {
+			s.order(loadRetained)
+			return
+		}
 		if len(job.page) == 0 {
 			space := s.windowSize()
 			if s.window != nil {
@@ -60,7 +64,7 @@ func (s *Session) runJobs(sc *Scratch) {
 // sendRetained deals with the next message of the job's page. It returns false if the job must wait.
 func (s *Session) sendRetained(sc *Scratch, job *retainedJob) bool {
 	f, m := job.page[0], &sc.retained
-	if job.fetched {
+	if job.fetched && job.far == nil {
 		if now, ok := s.app.retained.Get(f.name); ok && now != f.r { // the older message must not follow the newer
 			job.cut(0)
 			return true
@@ -132,6 +136,10 @@ func (p retainedRequest) send() {
 		return
 	}
 	job := &s.backlog.jobs[0]
+	if job.far != nil {
+		s.askFar(job.far)
+		return
+	}
 	p.filter = job.sub.TopicFilter
 	names := make([]string, len(job.page))
 	for i := range names {

@@ -16,6 +16,9 @@ func (p *publishing) offerShared(g *group, it item) Result {
 	for range sharedTries {
 		sub, found := pickMember(g, &it)
 		if !found {
+			if p.App.broker.cfg.Router != nil {
+				p.handAway(groupFilter(g), it.msg)
+			}
 			return Accepted
 		}
 		it.qos = min(it.msg.QoS, QoS(sub.Options.QoS()))
@@ -101,6 +104,9 @@ func (a *App) handOn(sc *Scratch, it item) {
 		op = nil // it belongs to an earlier offer, whose publisher has been answered
 	}
 	it.seq, it.log, it.dup, it.released, it.unsafe, it.op = 0, 0, false, false, nil, nil
+	if it.group.Len() == 0 && a.handAway(groupFilter(it.group), it.msg, 0, op) {
+		return
+	}
 	p := publishing{sc: sc, Publish: Publish{App: a, Message: it.msg}, op: op, attended: op != nil}
 	r := QuotaExceeded
 	switch {
@@ -196,5 +202,7 @@ func (c *sharedScan) handOn(sc *Scratch, e *Entry) {
 		c.app.handOn(sc, item{msg: e.Message, group: g})
 		return
 	}
-	sc.drop(c.app, ConnectionID{App: c.app.name}, e.Message, DropSessionEnd)
+	if !c.app.handAway(e.Group, e.Message, 0, nil) {
+		sc.drop(c.app, ConnectionID{App: c.app.name}, e.Message, DropSessionEnd)
+	}
 }

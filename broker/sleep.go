@@ -116,7 +116,7 @@ func (s *Session) doze(sc *Scratch) {
 	indexed := 0
 	for i := range s.subs {
 		if s.app.logged(&s.subs[i]) {
-			s.app.index.Unsubscribe(s.subs[i].TopicFilter, s)
+			s.app.removeFromIndex(s.subs[i].TopicFilter, s)
 			continue
 		}
 		indexed++

@@ -9,8 +9,8 @@ import "slices"
 // they connect: if the Store already has the subscriptions, nothing is written, and a full disk
 // does not matter.
 //
-// If pending is true, c is notified when everything is on disk, and the front must not answer the
-// client before. Retained messages follow when the front, after its answer, calls Resume or
+// If pending is true, c is notified when everything is on disk and known to other shards, and the front
+// must not answer the client before. Retained messages follow when the front, after its answer, calls Resume or
 // Retained.
 func (s *Session) Subscribe(sc *Scratch, epoch uint64, subs []Subscribe, c Commit) (errs []error, pending bool, err error) {
 	errs = make([]error, len(subs))
@@ -40,10 +40,7 @@ func (s *Session) Subscribe(sc *Scratch, epoch uint64, subs []Subscribe, c Commi
 	if h := sc.hooks; h != nil && len(h.subscribed) > 0 {
 		tell(h.subscribed, &Subscribed{ConnectionID: s.connection(), Subscriptions: slices.Clone(subs), Errs: slices.Clone(errs)})
 	}
-	if pending = changed && s.lasting(); pending {
-		s.saveRecord(c)
-	}
-	return errs, pending, nil
+	return errs, s.confirm(changed && s.lasting(), c), nil
 }
 
 // lookup finds subscriptions of a Session by their Topic Filters. The Session's lock must be held.
@@ -181,7 +178,7 @@ func (s *Session) Unsubscribe(sc *Scratch, epoch uint64, filters []string, c Com
 
 // index adds a subscription to the App's index.
 func (s *Session) index(sub *Subscribe) {
-	s.app.index.Subscribe(sub.TopicFilter, groupMember{Subscriber: s, ID: sub.ID, Options: sub.Options})
+	s.app.addToIndex(sub.TopicFilter, groupMember{Subscriber: s, ID: sub.ID, Options: sub.Options})
 	s.joinWave(sub)
 }
 
@@ -189,7 +186,7 @@ func (s *Session) index(sub *Subscribe) {
 func (s *Session) unindex(filters []string) {
 	gone := make(map[string]bool, len(filters))
 	for _, f := range filters {
-		s.app.index.Unsubscribe(f, s)
+		s.app.removeFromIndex(f, s)
 		gone[f] = true
 	}
 	if b := s.backlog; b != nil {

@@ -21,9 +21,10 @@ const (
 
 // Message is a refused message.
 type Message struct {
-	Print uint64           // hash of its Topic Name and payload
-	Lack  map[any]struct{} // the receivers that lack it
-	Since uint32           // receivers that have come since lack it, too; only the caller uses it
+	Print  uint64           // hash of its Topic Name and payload
+	Lack   map[any]struct{} // the receivers that lack it
+	Since  uint32           // receivers that have come since lack it, too; only the caller uses it
+	Shards uint64           // in a cluster, in place of Lack: a bit for each shard that has it
 
 	// Passed means that the publisher may have sent something else since. Then a message is this one
 	// only if it is marked as a duplicate.
