@@ -1,0 +1,49 @@
+// Package route carries messages between the shards of a cluster. A node has one [Router], and a [Port] for
+// each shard that it leads. The Port is the broker.Router of that shard's Broker.
+//
+//	Broker.Publish → dispatcher → outbox → uplink ═══ downlink → intake → Broker.Accept
+//	                     ↑                                                      │ subscriptions
+//	                   table    ←    uplink ═══ downlink    ←    ledger    ←────┘
+//
+// dispatcher, outbox, table and ledger are state machines without locks, clocks or sockets.
+//
+// # Routes
+//
+// The ledger of a shard counts its subscriptions, and sends numbered changes to every node. There they form
+// the table, which also says who serves each shard. The table may be too wide, and is never too narrow:
+//
+//   - A SUBSCRIBE is acknowledged when the leader of every shard has the change, or its lease has run out.
+//   - A leader routes QoS 1 and 2 only while it has a lease on the routes of every shard. A lease comes from a
+//     ping that was sent after the leader began, and lasts 10 s from then.
+//
+// So the routes of a shard outlast an election, and publishers who do not need that shard notice nothing.
+//
+// # Messages
+//
+// The messages of one publisher leave in order. Each node gets a message once, with the list of its shards
+// that want it. What a shard has not answered goes to its next leader. QoS 1 may then arrive twice. A QoS 2
+// message has a ticket, which is stored with the publisher's Session before it leaves, and with the message
+// where it arrives: see broker.Note.
+//
+// # Wire format
+//
+// A node opens two connections to each node: "routes" and "messages". So routes overtake messages. A frame
+// is its length (4 bytes, big endian), its kind (1) and fields. Numbers are uvarints, and a string is its
+// length and its bytes. Unknown kinds, and unknown fields at the end, are skipped. → is from the node that
+// has connected.
+//
+//	 1 ping   →  time, the shards that the node leads (a bit each)
+//	 2 pong   ←  nothing
+//	 3 lease  ←  shard, time of the ping
+//	 4 begin  ←  shard, term, number of the last change; all its routes follow as changes with number 0
+//	 5 change ←  shard, number, weight (0 removes), Topic Filter, then App, or the hash if the filter is ""
+//	 6 ready  ←  shard: those were all
+//	 7 gone   ←  shard: it is no longer served here
+//	 8 have   →  shard, term, number of the last change, the shards that the node leads
+//	 9 parcel →  head, flags, hops, ticket, slot, App, message, count × (shard, term, flags, count × group)
+//	10 query  →  head, shard, term, App, Topic Filter, except, after
+//	11 answer ←  shard that asked, id, shard that answers, broker.Result; to a query: more, after, count × message
+//
+// A head is the shard that sends, its term, and an id, which is 0 if no answer is wanted. A message is flags,
+// 1 + the ms left to live or 0, time of publication, Topic Name, publisher, ID, properties and payload.
+package route

@@ -1,0 +1,182 @@
+package route
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/cluster/shard"
+)
+
+// Bounds in bytes for what one shard has sent to another without an answer. A message that does not fit is
+// refused. QoS 0 is dropped earlier, so that it cannot cause that.
+const (
+	maxLane         = 16 << 20
+	maxLaneFleeting = 1 << 20  // while the other shard has no leader
+	maxWireFleeting = 32 << 20 // unwritten for its node, from all shards
+)
+
+// outbox keeps the parcels of one shard until all that they are for have answered, and sends them again to
+// each new leader.
+type outbox struct {
+	shard  int
+	term   uint64
+	holds  func() bool // a leader that is not sure to lead sends nothing
+	counts *counters
+
+	lanes  []lane
+	lastID uint64
+	open   map[uint64]*parcel
+	done   []*parcel // have their result; the owner takes them from here
+}
+
+// lane is the way to one shard.
+type lane struct {
+	target
+	bytes int // of open parcels
+}
+
+// post sends p to some shards. If there is no space for one of them, none gets it.
+func (o *outbox) post(p *parcel, to shard.Set) {
+	size := p.size()
+	for n := range to.Each() {
+		switch l := &o.lanes[n]; {
+		case !p.fleeting():
+			if l.bytes > 0 && l.bytes+size > maxLane {
+				p.refusal = broker.QuotaExceeded
+			}
+		case l.via == nil && l.bytes+size > maxLaneFleeting, l.via != nil && l.via.waiting() > maxWireFleeting:
+			to &^= shard.Only(n)
+			o.counts.dropped.Add(1)
+		}
+	}
+	if !p.refusal.OK() {
+		o.counts.full.Add(1)
+		to = 0
+	}
+	if to == 0 {
+		o.done = append(o.done, p)
+		return
+	}
+	o.lastID++
+	p.id, p.open = o.lastID, to
+	o.open[p.id] = p
+	for n := range to.Each() {
+		o.lanes[n].bytes += size
+	}
+	o.send(p, to)
+}
+
+// send writes p once for each node that serves some of the shards.
+func (o *outbox) send(p *parcel, to shard.Set) {
+	if !o.holds() {
+		return
+	}
+	for first := range to.Each() {
+		via := o.lanes[first].via
+		if via == nil || !to.Has(first) {
+			continue
+		}
+		var there shard.Set
+		for n := range to.Each() {
+			if o.lanes[n].via == via {
+				there |= shard.Only(n)
+			}
+		}
+		to &^= there
+		o.write(via, p, there)
+		o.counts.sent.Add(1)
+		p.again |= there
+		if p.fleeting() {
+			o.settle(p, there, broker.Accepted)
+		}
+	}
+}
+
+// settle records the result of p in some shards, which must be open.
+func (o *outbox) settle(p *parcel, in shard.Set, r broker.Result) {
+	if r.OK() {
+		p.reached |= in
+		p.matched = p.matched || r == broker.Accepted
+	} else {
+		p.refusal = max(p.refusal, r)
+	}
+	for n := range in.Each() {
+		o.lanes[n].bytes -= p.size()
+	}
+	if p.open &^= in; p.open == 0 {
+		delete(o.open, p.id)
+		o.done = append(o.done, p)
+	}
+}
+
+// answer processes the rest of an answer frame. It counts only from the node that serves the shard.
+func (o *outbox) answer(via sink, f *fields) {
+	p, n, r := o.open[f.number()], f.below(len(o.lanes)), broker.Result(f.below(int(broker.Rejected)+1))
+	if p == nil || !p.open.Has(n) || o.lanes[n].via != via {
+		return
+	}
+	if q := p.query; q != nil && r.OK() {
+		q.page = f.page(q.RetainedQuery)
+	}
+	if f.err == nil {
+		o.settle(p, shard.Only(n), r)
+	}
+}
+
+// follow learns who serves the shards, and sends to each new leader what its shard has not answered.
+func (o *outbox) follow(targetOf func(n int) target) {
+	var fresh shard.Set
+	for n := range o.lanes {
+		l, t := &o.lanes[n], targetOf(n)
+		if l.target != t && t.via != nil && l.bytes > 0 {
+			fresh |= shard.Only(n)
+		}
+		l.target = t
+	}
+	for _, p := range o.openFor(fresh) {
+		if p.open&fresh&p.again != 0 {
+			o.counts.repeated.Add(1)
+		}
+		o.send(p, p.open&fresh)
+	}
+}
+
+// openFor returns the parcels that one of the shards has yet to answer, oldest first.
+func (o *outbox) openFor(shards shard.Set) (all []*parcel) {
+	if shards == 0 {
+		return nil
+	}
+	for _, p := range o.open {
+		if p.open&shards != 0 {
+			all = append(all, p)
+		}
+	}
+	slices.SortFunc(all, func(a, b *parcel) int { return cmp.Compare(a.id, b.id) })
+	return all
+}
+
+// expire gives up on parcels that have waited too long for a shard without a leader. A shard that has one
+// may take as long as its subscribers do.
+func (o *outbox) expire(now time.Duration) {
+	var lost shard.Set
+	for n, l := range o.lanes {
+		if l.via == nil && l.bytes > 0 {
+			lost |= shard.Only(n)
+		}
+	}
+	for _, p := range o.openFor(lost) {
+		if now >= p.deadline {
+			o.counts.unreachable.Add(1)
+			o.settle(p, p.open&lost, broker.StoreFailed)
+		}
+	}
+}
+
+// end gives up on all parcels.
+func (o *outbox) end() {
+	for _, p := range o.openFor(shard.All(len(o.lanes))) {
+		o.settle(p, p.open, broker.StoreFailed)
+	}
+}
