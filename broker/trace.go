@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 
@@ -32,6 +31,7 @@ type tracers map[SessionKey]func(TraceEvent)
 func (b *Broker) Trace(client SessionKey, f func(TraceEvent)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.traceRefusals(client, f)
 	all := make(tracers)
 	if old := b.tracers.Load(); old != nil {
 		maps.Copy(all, *old)
@@ -41,17 +41,22 @@ func (b *Broker) Trace(client SessionKey, f func(TraceEvent)) {
 	}
 	if len(all) == 0 {
 		b.tracers.Store(nil)
-		b.cfg.Refusals.Watch(nil)
 		return
 	}
 	b.tracers.Store(&all)
-	b.cfg.Refusals.Watch(all.refused)
 }
 
-// refused traces a refusal. A client that has not logged in may have no App yet.
-func (t tracers) refused(r refusal.Refusal) {
-	if f := t[SessionKey{App: cmp.Or(r.App, DefaultApp), ClientID: r.ClientID}]; f != nil {
-		f(TraceEvent{Kind: "refused", Topic: r.Topic, Detail: r.Kind.String() + ": " + r.Reason})
+// traceRefusals passes the client's refusals to f. Other Brokers may share the Recorder.
+func (b *Broker) traceRefusals(client SessionKey, f func(TraceEvent)) {
+	var watch func(refusal.Refusal)
+	if f != nil {
+		watch = func(r refusal.Refusal) {
+			f(TraceEvent{Kind: "refused", Topic: r.Topic, Detail: r.Kind.String() + ": " + r.Reason})
+		}
+	}
+	b.cfg.Refusals.Watch(client.App, client.ClientID, watch)
+	if client.App == DefaultApp { // a client that has not logged in may have no App yet
+		b.cfg.Refusals.Watch("", client.ClientID, watch)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -41,7 +42,8 @@ type Recorder struct {
 	queue  chan Refusal         // lines for Run to log
 	shards [shards]shard
 
-	watcher atomic.Pointer[func(Refusal)] // nil if there is none
+	watchers sync.Map     // func(Refusal) by clientKey
+	watched  atomic.Int32 // their number
 }
 
 // New returns a Recorder. It logs only while Run is running.
@@ -65,8 +67,10 @@ func (r *Recorder) Tell(f Refusal) {
 	f.Kind = f.Kind.known()
 	r.counts[f.Kind].Add(1)
 	f.cut()
-	if watch := r.watcher.Load(); watch != nil {
-		(*watch)(f.clone())
+	if r.watched.Load() > 0 {
+		if watch, ok := r.watchers.Load(clientKey{app: f.App, id: f.ClientID}); ok {
+			watch.(func(Refusal))(f.clone())
+		}
 	}
 	age := time.Since(r.start)
 	turn := uint32(age/window) + 1
@@ -87,15 +91,19 @@ func (r *Recorder) Tell(f Refusal) {
 	}
 }
 
-// Watch makes Tell pass a copy of each refusal to f, in place of any earlier function. f is called
+// Watch makes Tell pass each refusal of one client to f, in place of any earlier function. f is called
 // concurrently and must not block. A nil f ends that.
-func (r *Recorder) Watch(f func(Refusal)) {
-	switch {
+func (r *Recorder) Watch(app, clientID string, f func(Refusal)) {
+	switch k := (clientKey{app: app, id: clientID}); {
 	case r == nil:
 	case f == nil:
-		r.watcher.Store(nil)
+		if _, had := r.watchers.LoadAndDelete(k); had {
+			r.watched.Add(-1)
+		}
 	default:
-		r.watcher.Store(&f)
+		if _, had := r.watchers.Swap(k, f); !had {
+			r.watched.Add(1)
+		}
 	}
 }
 
