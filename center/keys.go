@@ -2,7 +2,6 @@ package center
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -25,6 +24,7 @@ const (
 // allow returns h for callers whose key has the scope. As long as there are no keys, it lets in
 // everybody who may reach the API without one.
 func (s *Server) allow(scope apikey.Scope, app bool, h http.HandlerFunc) http.Handler {
+	h = s.audited(h)
 	return s.door.local(func(w http.ResponseWriter, r *http.Request) {
 		starting := State(s.state.Load()) == Starting // read before the keys, which are set before the state changes
 		keys, open := s.keys.Load(), s.anonymous || !cameFromElsewhere(r)
@@ -155,11 +155,9 @@ func (s *Server) createKey(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	var of apikey.Key
-	if err := json.Unmarshal(body, &of); err != nil {
-		e := errMalformed
-		e.Message = "the body must be an object with scopes, and maybe app and note: " + err.Error()
-		writeError(w, e)
+	of, wrong := decodeKey(body)
+	if wrong != nil {
+		writeError(w, *wrong)
 		return
 	}
 	secret, key, err := k.CreateBy(r.Context(), keyFrom(r), of, time.Now())
@@ -168,7 +166,13 @@ func (s *Server) createKey(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case errors.Is(err, apikey.ErrCaller):
 			e = errNoKey
-		case errors.Is(err, apikey.ErrNoScope), errors.Is(err, apikey.ErrFirst), errors.Is(err, apikey.ErrNote), errors.Is(err, apikey.ErrTooMany):
+		case errors.Is(err, apikey.ErrNoScope), errors.Is(err, apikey.ErrFirst):
+			e = errWrongField
+			e.Field = "scopes"
+		case errors.Is(err, apikey.ErrNote):
+			e = errWrongField
+			e.Field = "note"
+		case errors.Is(err, apikey.ErrTooMany):
 			e = errWrongField
 		}
 		e.Message = err.Error()

@@ -254,7 +254,7 @@ var routeTable = []openapi.Route{
 		Method: "POST", Path: "/v1/keys", Doc: "Makes a key. The first one can only be made on the same machine, and needs the scope admin for all Apps.",
 		Scopes: []string{"admin"}, AllApps: true,
 		Body: apikey.Key{}, Example: `{"scopes":["admin"],"note":"operators"}`,
-		Answer: NewKey{}, Errors: problems(errMalformed, errWrongField, errNoPush, errTooLarge, errStore),
+		Answer: NewKey{}, Errors: problems(errMalformed, errUnknownField, errWrongField, errNoPush, errTooLarge, errStore),
 	},
 	{
 		Method: "DELETE", Path: "/v1/keys/{id}", Doc: "Revokes a key.",
