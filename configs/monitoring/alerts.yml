@@ -37,3 +37,12 @@ groups:
         expr: increase(holdfast_hook_panics_total[5m]) > 0
         labels: {severity: warning}
         annotations: {summary: "A hook of {{ $labels.instance }} has a fault: its log says where"}
+      - alert: HoldfastWebhookFails
+        expr: holdfast_webhook_working == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The webhook {{ $labels.webhook }} of {{ $labels.instance }} can't post: GET /v1/webhooks says why"}
+      - alert: HoldfastWebhookDeadLetters
+        expr: holdfast_webhook_dead_letters > 0
+        labels: {severity: warning}
+        annotations: {summary: "The webhook {{ $labels.webhook }} of {{ $labels.instance }} has dead letters: replay them within 7 days"}
