@@ -13,8 +13,9 @@ type job struct {
 	Status string `json:"status"`
 	Reason string `json:"reason"`
 	To     struct {
-		Group   string   `json:"group"`
-		Devices []string `json:"devices"`
+		Broadcast bool     `json:"broadcast"`
+		Group     string   `json:"group"`
+		Devices   []string `json:"devices"`
 	} `json:"to"`
 	Rate     int       `json:"rate"`
 	Window   string    `json:"window"`

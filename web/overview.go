@@ -94,10 +94,7 @@ func (c *console) overview(w http.ResponseWriter, r *http.Request) {
 	level := min(int(f["holdfast_overload_level"]), len(levels)-1)
 	p := page{Title: "Overview", Refresh: 5, Data: map[string]any{
 		"Status": ready.Status, "Warning": ready.Warning, "Level": levels[level],
-		"Now": f, "Rates": c.rates.rates(time.Now(), f), "Live": r.URL.Query().Get("live") != "off",
+		"Now": f, "Rates": c.rates.rates(time.Now(), f),
 	}}
-	if r.URL.Query().Get("live") == "off" {
-		p.Refresh = 0
-	}
 	c.show(w, r, http.StatusOK, "overview", p)
 }

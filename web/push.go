@@ -29,6 +29,14 @@ func (c *console) push(w http.ResponseWriter, r *http.Request) {
 		}
 		request["ttl"] = ttl
 	}
+	if text := r.PostFormValue("rate"); text != "" {
+		rate, err := strconv.Atoi(text)
+		if err != nil {
+			c.fail(w, r, &apiError{Status: http.StatusBadRequest, Message: "The rate is a number of devices a second."})
+			return
+		}
+		request["rate"] = rate
+	}
 	query := make(url.Values)
 	if app := r.PostFormValue("app"); app != "" {
 		query.Set("app", app)
@@ -36,6 +44,10 @@ func (c *console) push(w http.ResponseWriter, r *http.Request) {
 	var sent struct{ ID string }
 	if err := c.ask(r, http.MethodPost, "/v1/push", query, request, &sent); err != nil {
 		c.fail(w, r, err)
+		return
+	}
+	if request["rate"] != nil {
+		http.Redirect(w, r, "/console/jobs?"+query.Encode(), http.StatusSeeOther)
 		return
 	}
 	query.Set("id", sent.ID)

@@ -42,9 +42,5 @@ func (c *console) trace(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	slices.Reverse(t.Events)
-	p := page{Title: "Trace of " + id, Data: map[string]any{"App": app, "ID": id, "Trace": t}}
-	if r.URL.Query().Get("live") != "off" {
-		p.Refresh = 2
-	}
-	c.show(w, r, http.StatusOK, "trace", p)
+	c.show(w, r, http.StatusOK, "trace", page{Title: "Trace of " + id, Refresh: 2, Data: map[string]any{"App": app, "ID": id, "Trace": t}})
 }

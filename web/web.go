@@ -119,6 +119,7 @@ type page struct {
 	Title   string
 	Path    string // of the request, for the menu
 	Refresh int    // seconds after which the browser loads the page again; 0 means never
+	Toggle  string // URL of the same page with Refresh switched; empty if it never changes. Set by show
 	Keyed   bool   // the visitor has given a key
 	Data    any
 }
@@ -126,6 +127,15 @@ type page struct {
 // show answers with a page.
 func (c *console) show(w http.ResponseWriter, r *http.Request, status int, name string, p page) {
 	p.Path, p.Keyed = r.URL.Path, c.keys.of(r) != ""
+	if q := r.URL.Query(); p.Refresh > 0 { // each load takes the keyboard's focus away, so it can be stopped
+		if q.Get("live") == "off" {
+			q.Del("live")
+			p.Refresh = 0
+		} else {
+			q.Set("live", "off")
+		}
+		p.Toggle = p.Path + "?" + q.Encode()
+	}
 	var b bytes.Buffer
 	if err := c.pages[name].Execute(&b, p); err != nil {
 		http.Error(w, "the page can't be made: "+err.Error(), http.StatusInternalServerError)

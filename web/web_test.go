@@ -97,7 +97,7 @@ func TestPages(t *testing.T) {
 		{"/console/push?device=d%22", 200, []string{`value="d&#34;"`}},
 		{"/console/jobs?app=shop", 200, []string{"the group &lt;i&gt;g", "1,000 of 4,000", `value="resume"`, "2 devices", `content="5"`}},
 		{"/console/trace?id=..", 200, []string{"QoS 0", "&lt;script&gt;", "1,200 earlier", "/console/message?id=01A", `content="2"`}},
-		{"/console/trace?id=..&live=off", 200, []string{"Follow the client"}},
+		{"/console/trace?id=..&live=off", 200, []string{`href="/console/trace?id=..">Load this page again`}},
 		{"/console/nowhere", 404, []string{"There is no such page"}},
 	} {
 		resp, body := visit(t, api, "GET", tt.target, nil)
