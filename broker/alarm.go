@@ -11,12 +11,13 @@ type alarms struct {
 	doze    time.Duration // put the Session to sleep
 	release time.Duration // continue deliveries that are held back: see reconnects.go
 	log     time.Duration // read the broadcast log again after a failure of the Store
+	spare   time.Duration // drop the mailbox if it is not needed: see spareMailbox
 }
 
 // first returns the earliest alarm.
 func (a *alarms) first() time.Duration {
 	at := a.will
-	for _, t := range [...]time.Duration{a.expiry, a.slow, a.doze, a.release, a.log} {
+	for _, t := range [...]time.Duration{a.expiry, a.slow, a.doze, a.release, a.log, a.spare} {
 		at = earlier(at, t)
 	}
 	return at
@@ -67,6 +68,9 @@ func (b *Broker) onDeadline(s *Session) {
 			s.pump(sc)
 		}
 		if rang(&x.at.log, now) {
+			s.pump(sc)
+		}
+		if rang(&x.at.spare, now) {
 			s.pump(sc)
 		}
 		if rings(x.at.doze, now) {

@@ -54,8 +54,10 @@ func (s *Session) mailRecorded() bool {
 
 // recordMail saves the record of a Session that gets mail. If op is not nil, it waits for that.
 func (s *Session) recordMail(op *publishOp) {
+	if !s.facts.has(hasMail) || s.facts.has(mailUnrecorded) { // else a record that says so is on its way, and will do for later mail
+		s.more().changes++
+	}
 	s.facts = s.facts&^mailUnrecorded | hasMail
-	s.more().changes++
 	if op == nil {
 		s.saveRecord(nil)
 		return

@@ -28,12 +28,22 @@ func (s *Session) keepMailbox() {
 	s.box.next = inflight.FirstNumber(s.app.broker.deadlines.wallNow().Unix(), next)
 	x := s.more()
 	x.reader, x.log = reader{loaded: s.box.next - 1, sent: s.box.next - 1}, logReader{}
+	if x.emptiedAt != 0 {
+		if now := s.app.broker.deadlines.now(); now < x.emptiedAt+spareMailbox {
+			x.at.spare = now + spareMailbox
+			s.schedule()
+		}
+	}
 }
+
+// spareMailbox is how long a Session that ends with its connection keeps its mailbox, empty or not, if it
+// had another one within that time before. Making and deleting one costs several times as much as a message.
+const spareMailbox = 10 * time.Second
 
 // dropMailbox makes a Session that ends with its connection transient again, once its mailbox is
 // empty.
 func (s *Session) dropMailbox() {
-	if s.lasting() || !s.persistent() || s.box.count > 0 || s.behind() || s.logBehind() {
+	if s.lasting() || !s.persistent() || s.box.count > 0 || s.behind() || s.logBehind() || s.extra.at.spare != 0 {
 		return
 	}
 	if b := s.backlog; b != nil && b.queued.Len() > 0 {
@@ -44,7 +54,7 @@ func (s *Session) dropMailbox() {
 	s.box = box{}
 	s.facts &^= hasMail | mailUnrecorded
 	s.extra.reader, s.extra.log, s.extra.urgent = reader{}, logReader{}, nil
-	s.extra.record = recordState{}
+	s.extra.record, s.extra.emptiedAt = recordState{}, max(s.app.broker.deadlines.now(), 1)
 	if s.extra.will != nil {
 		s.saveRecord(nil) // so that the Will is published if the node goes down
 	}
