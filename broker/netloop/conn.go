@@ -22,7 +22,7 @@ type Conn struct {
 	// static
 	loop *Loop
 	h    Handler
-	nc   *streamConn // portable engines only
+	nc   *streamConn // portable engines and connections with a Carrier only
 	wire *wire       // nil for a plain socket; its fields have their own owners
 
 	// owned by the loop
@@ -60,6 +60,7 @@ const (
 	outClosed                        // no more output; the descriptor may be closed
 	outRelease                       // whoever is writing must close the descriptor
 	outLagging                       // more than lagging bytes have been waiting since Laggards last looked
+	outFenced                        // the handler is Fenced, and no longer changes
 )
 
 func connOfTimer(t *timer) *Conn { return (*Conn)(unsafe.Pointer(t)) }
@@ -128,6 +129,10 @@ func (c *Conn) Again() {
 	c.resumeInput()
 }
 
+// Unread puts b, which the connection then owns, back in front of the left-over input. It may be
+// called only while reading is paused, and not within OnData.
+func (c *Conn) Unread(b []byte) { c.in = append(b, c.in...) }
+
 // Paused reports whether the handler has paused reading with PauseRead.
 func (c *Conn) Paused() bool { return c.paused }
 
@@ -148,7 +153,7 @@ func (c *Conn) resumeInput() {
 
 // postInput schedules left-over input for the loop's next turn.
 func (c *Conn) postInput() {
-	if !c.again && (len(c.in) > 0 || c.filtered && c.wire.err != nil) {
+	if !c.again && (len(c.in) > 0 || c.filtered && c.wire.err != nil || c.carriage() != nil) {
 		c.again = true
 		c.loop.Post((*inputTask)(c))
 	}
@@ -160,7 +165,10 @@ type inputTask Conn
 func (t *inputTask) Run(*Loop) {
 	c := (*Conn)(t)
 	c.inputAgain()
-	if c.filtered {
+	switch {
+	case c.carriage() != nil:
+		c.concludeCarried()
+	case c.filtered:
 		c.wire.conclude()
 	}
 }
@@ -265,6 +273,9 @@ func (c *Conn) deliver(data []byte, owned bool, spare []byte) {
 // so that no output is lost, and then frees the connection. OnClose(err) is called before Close
 // returns. No other method of the handler is called after that.
 func (c *Conn) Close(err error) { c.end(err, true) }
+
+// Abort is Close, but drops the output and frees the connection at once.
+func (c *Conn) Abort(err error) { c.finish(err) }
 
 // finish closes the connection at once and drops its output.
 func (c *Conn) finish(err error) { c.end(err, false) }

@@ -144,6 +144,9 @@ func (l *laggardLoop) Run(loop *Loop) {
 	if l.next = to; to < len(all) && loop.Post(l) {
 		return
 	}
+	for c := range loop.carried {
+		l.look(c)
+	}
 	l.ended()
 }
 

@@ -45,6 +45,7 @@ type Loop struct {
 	tasks   []Task             // swap buffer of inbox
 	flushes []*Conn            // swap buffer of handed
 	conns   map[*Conn]struct{} // portable: the open connections
+	carried map[*Conn]struct{} // the open connections with a Carrier
 	turnMu  sync.Mutex         // portable: held during a turn, so that the fields above have one owner
 
 	// guarded by mu
@@ -177,6 +178,9 @@ func (l *Loop) drain() {
 // eachConn calls f for every connection of the loop, including lingering ones. f may close it.
 func (l *Loop) eachConn(f func(*Conn)) {
 	for c := range l.openConns() {
+		f(c)
+	}
+	for c := range l.carried {
 		f(c)
 	}
 }

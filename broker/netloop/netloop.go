@@ -59,6 +59,9 @@
 // nor a buffer of this package. crypto/tls keeps about 6.5 KB for it, and a buffer as large as the
 // largest record received.
 //
+// A connection may also have its socket at another engine, on another node. A [Carrier] then moves
+// its bytes, and its handler notices no difference.
+//
 // # Locks
 //
 // A Conn's lock is the innermost, inside those of its tls.Conn. No other lock is taken and no

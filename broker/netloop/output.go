@@ -110,6 +110,18 @@ func (o *output) pieces(dst [][]byte) [][]byte {
 	return dst
 }
 
+// first returns the first of the pieces. There must be one.
+func (o *output) first() []byte {
+	off := o.off
+	for _, s := range o.segs[o.head:] {
+		if len(s.b) > off {
+			return s.b[off:]
+		}
+		off = 0
+	}
+	return o.tail[off:]
+}
+
 // wrote records that the first n waiting bytes have been written.
 func (o *output) wrote(n int) {
 	o.n -= n

@@ -24,7 +24,12 @@ func (c *Conn) packets() bool { return c.filtered && c.wire.packets }
 func (c *Conn) IsWebSocket() bool { return c.wire != nil && c.wire.ws != nil }
 
 // IsTLS reports whether the peer uses TLS. It is safe for concurrent use from OnOpen on.
-func (c *Conn) IsTLS() bool { return c.wire != nil && c.wire.tls != nil }
+func (c *Conn) IsTLS() bool {
+	if k := c.carriage(); k != nil {
+		return k.TLS
+	}
+	return c.wire != nil && c.wire.tls != nil
+}
 
 // WriteText sends a copy of b as one text message after PacketFrames, and is Write otherwise. b
 // must be UTF-8. by is as in End.

@@ -13,11 +13,21 @@ import (
 const portableBuffer = 4 << 10
 
 // streamConn is the additional state of a connection in a portable engine: a net.Conn with one
-// goroutine that reads and, while there is output, one that writes.
+// goroutine that reads and, while there is output, one that writes. A connection with a Carrier
+// has only carriage and closed, in any engine.
 type streamConn struct {
 	net.Conn
-	resume *sync.Cond // on Loop.turnMu: reading may continue
-	closed bool       // owned by the loop
+	resume   *sync.Cond // on Loop.turnMu: reading may continue
+	carriage *carriage
+	closed   bool // owned by the loop
+}
+
+// RemoteAddr returns the peer's address.
+func (s *streamConn) RemoteAddr() net.Addr {
+	if s.carriage != nil {
+		return s.carriage.Remote
+	}
+	return s.Conn.RemoteAddr()
 }
 
 // runPortable is a loop's goroutine in a portable engine. It runs posted tasks and timers. Readers
@@ -144,7 +154,11 @@ func (c *Conn) gonePortable(err error) {
 	c.gone(err)
 }
 
-func (c *Conn) updatePortable() { c.nc.resume.Broadcast() }
+func (c *Conn) updatePortable() {
+	if c.nc.carriage == nil {
+		c.nc.resume.Broadcast()
+	}
+}
 
 // startWriter starts a goroutine that writes. It is called with c.mu held, on a connection that is
 // neither writing nor closed, and unlocks c.mu.
@@ -225,6 +239,10 @@ func (c *Conn) releasePortable() {
 		c.dropLocked()
 	}
 	c.mu.Unlock()
+	if c.nc.carriage != nil {
+		c.releaseCarried()
+		return
+	}
 	c.left()
 	c.nc.resume.Broadcast()
 	c.loop.engine.wg.Go(func() { // Close of a TLS connection writes, and may wait for the peer

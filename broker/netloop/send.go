@@ -192,11 +192,14 @@ func (c *Conn) flush(by *Loop) {
 		c.mu.Unlock()
 		return
 	}
-	if c.nc != nil {
+	switch {
+	case c.nc == nil:
+		c.writeLocked(by)
+	case c.nc.carriage != nil:
+		c.carryLocked(by)
+	default:
 		c.startWriter()
-		return
 	}
-	c.writeLocked(by)
 }
 
 // wroteAll is called with c.mu held when no output waits any more, and unlocks it. It informs the

@@ -151,6 +151,9 @@ func (c *Conn) dropLocked() {
 // It is called with c.mu held while nobody else is writing. It may release c.mu for a while, with
 // outWriting set, so the connection may be closed afterwards.
 func (c *Conn) readyLocked() *output {
+	if c.fencedLocked() {
+		return nil
+	}
 	if !c.filtered {
 		if c.out == nil || c.out.n == 0 {
 			return nil
