@@ -94,7 +94,9 @@ func (c *conn) take(nc *netloop.Conn, data []byte) (consumed int) {
 		}
 		consumed += n
 		kind := f.Kind()
-		count(&c.ls.frames[kind])
+		if !c.repeats() {
+			count(&c.ls.frames[kind])
+		}
 		if err := c.handle(&f, kind); err != nil {
 			c.fail(err)
 			return len(data)
@@ -163,7 +165,7 @@ func (c *conn) onHandshake(f *packet.Frame) {
 // put sends a control frame, unless the client could not parse it and would lose track of the
 // stream. In versions 0-4 some control frames exist without an opcode, and the others not at all.
 func (c *conn) put(v packet.Version, op packet.Opcode, p packet.Props) {
-	if op >= packet.Kick && (!c.full || !v.HasOpcode()) || op == packet.UnbindAck && !v.HasOpcode() {
+	if op >= packet.Kick && (!c.full || !v.HasOpcode()) || op == packet.UnbindAck && !v.HasOpcode() || c.repeats() {
 		return
 	}
 	f := packet.Frame{Version: v, Opcode: op, Props: p}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/login"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/seat"
 )
 
 // protocolName is the name of the protocol for hooks.
@@ -62,7 +63,9 @@ func (c *conn) onBind(f *packet.Frame, kind packet.Opcode) error {
 		}
 		j.secret = packet.Props(append([]byte(nil), f.Props...))
 		c.joining = j
-		c.ask(j)
+		if !c.leavesLobby(j) {
+			c.ask(j)
+		}
 		return nil
 	}
 	r, err := packet.ParseBind(f.Props)
@@ -75,9 +78,12 @@ func (c *conn) onBind(f *packet.Frame, kind packet.Opcode) error {
 		c.refuse(j, packet.AnswerMalformed, err)
 		return nil
 	}
-	c.wonderAbout(&r)
 	c.joining = j
 	j.know(&r)
+	if c.leavesLobby(j) {
+		return nil
+	}
+	c.wonderAbout(&r)
 	if j.outside() {
 		c.ask(j)
 		return nil
@@ -216,11 +222,15 @@ func (c *conn) deny(j *joining, d *login.Result) {
 func (c *conn) enter(j *joining, id *broker.Identity) {
 	srv := c.ls.srv
 	who := j.Who(id)
+	if !c.stays(j, who.ClientID) {
+		return
+	}
 	app := srv.broker.App(who.App)
 	c.replace(j.appID, app, who.ClientID)
 	beside := ""
 	if j.beside && app.Connected(who.ClientID) && !c.owns(app, who.ClientID) {
-		beside, who.ClientID, j.transient = who.ClientID, besideID(who.ClientID), true
+		beside, j.transient = who.ClientID, true
+		who.ClientID = seat.Invent(seat.Of(c.nc), func() string { return besideID(beside) })
 	}
 	b := &bind{
 		c: c, appID: j.appID, keepAlive: j.keepAlive, version: j.version, user: j.user, sum: sumOf(who.ClientID), deflate: j.deflate,

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/login"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/seat"
 )
 
 // connState is the state of a connection.
@@ -243,6 +244,9 @@ func (c *conn) takeHeader(f *packet.Frame) error {
 
 // beat answers a heartbeat. Heartbeats are never encrypted.
 func (c *conn) beat() {
+	if c.state == awaitInit && seat.Of(c.nc).Repeats() {
+		return
+	}
 	var b [16]byte
 	if c.inText() {
 		c.nc.WriteText(c.ls.loop, packet.AppendTextHeartbeat(b[:0]))

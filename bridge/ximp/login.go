@@ -56,6 +56,9 @@ func (c *conn) onInitLogin(m *packet.Message, r *packet.InitLoginRequest) {
 		c.answerError(m.SN, packet.CodeParameter, packet.CodeParameter.String())
 		return
 	}
+	if !c.stays(m.SN) {
+		return
+	}
 	c.pending = &pendingLogin{serverRAM: randomText(), signature: string(r.Sig), signed: r.Sig != nil}
 	c.put(answer(m.ID, m.SN, &packet.Response{
 		InitLogin: &packet.InitLoginResponse{ClientRAM: r.ClientRAM, ServerRAM: []byte(c.pending.serverRAM)},
@@ -220,6 +223,9 @@ func (c *conn) letIn(id *broker.Identity) {
 	}
 	n.identity = id
 	n.Request.App, n.Request.ClientID, n.Request.Password = app, n.Who(id).ClientID, nil
+	if !c.atHome(n) {
+		return
+	}
 	if wait := c.ls.srv.takeovers.wait(n.Request.App, n.Request.ClientID, c.nc.Now()); wait > 0 {
 		n.until = c.nc.Now() + wait
 		c.arm()

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/seat"
 )
 
 // connState is the state of a connection.
@@ -101,7 +102,9 @@ func (c *conn) take(nc *netloop.Conn, data []byte) (consumed int) {
 		}
 		raw := data[consumed : consumed+n]
 		consumed += n
-		count(&c.ls.packets[f.Type])
+		if c.state != awaitConnect || !seat.Of(nc).Repeats() {
+			count(&c.ls.packets[f.Type])
+		}
 		if c.held() && !overtakes(f.Type) {
 			c.park(f, raw)
 			continue

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
+	"github.com/holdfast-mqtt/holdfast/internal/seat"
 )
 
 // onConnect processes CONNECT. onConnected sends the answer later.
@@ -27,6 +28,10 @@ func (c *conn) onConnect(f packet.Frame) error {
 		c.close(login.ErrOverloaded, 0)
 		return nil
 	}
+	if seat.Of(c.nc).Lobby() {
+		c.moveHome(p.ClientID)
+		return nil
+	}
 	return c.authenticate(l)
 }
 
@@ -34,7 +39,10 @@ func (c *conn) onConnect(f packet.Frame) error {
 func (c *conn) enter(l *pendingLogin, identity *broker.Identity) error {
 	cfg, p, answer, who := &c.ls.srv.cfg, l.connect, l.answer, l.Who(identity)
 	if who.ClientID == "" {
-		who.ClientID = assignClientID()
+		who.ClientID = seat.Invent(seat.Of(c.nc), assignClientID)
+	}
+	if !c.stays(l, who.ClientID) {
+		return nil
 	}
 	if who.ClientID != p.ClientID {
 		answer.AssignedClientID = who.ClientID // v5 [MQTT-3.1.3-7]

@@ -26,6 +26,8 @@ type pendingLogin struct {
 	awaits   bool   // the client must send the next packet
 	user     string // the user found by authentication, once the client is connected
 	anew     bool   // the client is authenticating again while connected
+
+	challenged bool // the client has been sent AUTH
 }
 
 // who holds what is known of a client beyond its Session. Few clients need it: see conn.who.
@@ -171,7 +173,7 @@ func (c *conn) onDecision(d login.Result) {
 	l := c.login()
 	switch {
 	case l.exchange != nil && d.Decision == broker.Ignore && d.Err == nil:
-		l.awaits = true
+		l.awaits, l.challenged = true, true
 		c.put(packet.AppendAuth(c.controlBuf(), &packet.Auth{
 			Reason: packet.ContinueAuthentication, Method: l.method, Data: d.Answer,
 		}, c.maxPacket))
