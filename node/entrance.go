@@ -2,7 +2,6 @@ package node
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,13 +12,35 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/login"
+	"github.com/holdfast-mqtt/holdfast/broker/mqtt"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/cluster/door"
 	"github.com/holdfast-mqtt/holdfast/node/config"
 )
 
-// listen makes the engine serve the listeners, each with its TLS, WebSocket and protocol options.
+// reception holds the fronts at which new connections begin.
+type reception struct {
+	mqtt   *mqtt.Server
+	native *natives
+	door   *door.Door // takes clients from these fronts to their homes; nil on a single node
+}
+
+// through returns what makes the handlers for one protocol of a listener, given the front's function.
+func (r reception) through(w *config.Listener, url, protocol string, front door.NewHandler) door.NewHandler {
+	if r.door == nil {
+		return front
+	}
+	return r.door.Enter(door.Entrance{Protocol: protocol, URL: url, App: w.App, Profile: w.Profile}, front)
+}
+
+// listen is listenAt for a single node.
 func (n *Node) listen(c *config.Config, listeners []opened, log *slog.Logger) error {
+	return n.listenAt(reception{mqtt: n.mqtt, native: n.native}, c, listeners, log)
+}
+
+// listenAt makes the engine serve the listeners, each with its TLS, WebSocket and protocol options.
+func (n *Node) listenAt(r reception, c *config.Config, listeners []opened, log *slog.Logger) error {
 	var err error
 	if n.admission, err = newAdmission(&c.Limits, listeners, n.refusals); err != nil {
 		return err
@@ -28,7 +49,7 @@ func (n *Node) listen(c *config.Config, listeners []opened, log *slog.Logger) er
 	n.certificates = make(map[string]func() time.Time)
 	files := &tlsFiles{cert: c.TLS.Cert, key: c.TLS.Key, ca: c.TLS.CA, log: log}
 	for _, ln := range listeners {
-		lc, err := n.listenConfig(ln, files)
+		lc, err := n.listenConfig(r, ln, files)
 		if err != nil {
 			return err
 		}
@@ -107,7 +128,7 @@ func (f *tlsFiles) expires() time.Time {
 }
 
 // listenConfig returns the engine's configuration for a listener according to its URL.
-func (n *Node) listenConfig(ln opened, files *tlsFiles) (netloop.ListenConfig, error) {
+func (n *Node) listenConfig(r reception, ln opened, files *tlsFiles) (netloop.ListenConfig, error) {
 	w := ln.want
 	lc := netloop.ListenConfig{Proxy: w.Proxy, Origins: w.Origins, Admit: n.admission.admit(ln.url())}
 	var err error
@@ -116,9 +137,9 @@ func (n *Node) listenConfig(ln opened, files *tlsFiles) (netloop.ListenConfig, e
 	}
 	from := &login.Listener{App: w.App, URL: ln.url()}
 	if w.ClientCert == config.ClientCertRequired || w.ClientCert == config.ClientCertOptional {
-		from.Certificate = clientCertificate
+		from.Certificate = door.Certificate
 	}
-	return lc, n.speak(&w, from, &lc)
+	return lc, n.speak(r, &w, from, &lc)
 }
 
 // tlsOf returns the TLS configuration of a listener, or nil if it speaks no TLS. If the program has
@@ -146,17 +167,23 @@ func (n *Node) tlsOf(w *config.Listener, files *tlsFiles) (*tls.Config, error) {
 }
 
 // speak adds the protocols that the listener speaks to lc.
-func (n *Node) speak(w *config.Listener, from *login.Listener, lc *netloop.ListenConfig) error {
-	natives, bare, err := n.native.protocols(w, from)
+func (n *Node) speak(r reception, w *config.Listener, from *login.Listener, lc *netloop.ListenConfig) error {
+	natives, bare, err := r.native.protocols(w, from)
 	if err != nil {
 		return fmt.Errorf("listener %s: %w", from.URL, err)
 	}
-	if lc.Requests, err = n.native.requests(w); err != nil {
+	if lc.Requests, err = r.native.requests(w); err != nil {
 		return fmt.Errorf("listener %s: %w", from.URL, err)
 	}
-	newMQTT := n.mqtt.NewHandler
+	newMQTT := r.mqtt.NewHandler
 	if w.App != "" || lc.TLS != nil || n.guard.asks() { // authenticators are told the listener
-		newMQTT = n.mqtt.HandlerOf(from)
+		newMQTT = r.mqtt.HandlerOf(from)
+	}
+	newMQTT = r.through(w, from.URL, config.MQTT, newMQTT)
+	for _, protocols := range [][]netloop.Protocol{natives, bare} {
+		for i, p := range protocols {
+			protocols[i].NewHandler = r.through(w, from.URL, p.Name, p.NewHandler)
+		}
 	}
 	if w.Speaks(config.MQTT) {
 		lc.NewHandler = newMQTT
@@ -188,13 +215,4 @@ func (n *Node) speak(w *config.Listener, from *login.Listener, lc *netloop.Liste
 		lc.NewHandler = natives[0].NewHandler
 	}
 	return nil
-}
-
-// clientCertificate returns the verified certificate of a client, or nil if it has sent none.
-func clientCertificate(nc *netloop.Conn) *x509.Certificate {
-	st, ok := nc.ConnectionState()
-	if !ok || len(st.VerifiedChains) == 0 {
-		return nil
-	}
-	return st.VerifiedChains[0][0]
 }
