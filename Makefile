@@ -63,12 +63,13 @@ run: build ## Build and start the broker on 127.0.0.1:1883, operators' API on 12
 	exec $(BIN)/holdfast serve $(ARGS)
 
 .PHONY: test
-test: install-tools check-fmt vet lint vulncheck race full-size fuzz system ## Everything CI runs
+test: install-tools check-fmt vet lint vulncheck race full-size fuzz system firmware ## Everything CI runs
 	@echo
 	@echo "==== make test: all passed ===="
 	@awk '$$1 == "ok" {n++} END {printf "unit tests:   %d packages, race detector on, order shuffled\n", n}' $(BIN)/race.log
 	@awk '$$1 == "fuzzed" {n++} END {printf "fuzz targets: %d, $(FUZZTIME) each\n", n}' $(BIN)/fuzz.log
 	@awk '$$1 == "ok" {n++} END {printf "end to end:   %d packages against the built binary\n", n}' $(BIN)/system.log
+	@awk '/^--- PASS/ {n++} END {printf "firmware:     %d tests of the C client and its examples\n", n}' $(BIN)/firmware.log
 
 .PHONY: check-fmt
 check-fmt: ## Fail where gofmt would change a file
@@ -77,7 +78,7 @@ check-fmt: ## Fail where gofmt would change a file
 
 .PHONY: vet
 vet: ## go vet, end-to-end tests included
-	go vet -tags system ./...
+	go vet -tags system,firmware ./...
 
 .PHONY: lint
 lint: ## golangci-lint with .golangci.yml
@@ -130,6 +131,13 @@ system: build ## End-to-end tests: the real binary, Paho's clients and mosquitto
 	@for tool in mosquitto mosquitto_pub mosquitto_sub; do \
 		command -v $$tool >/dev/null || { echo "$$tool is missing: run 'make install-tools'"; exit 1; }; done
 	SYSTEM_TEST_BINARY=$(BIN)/holdfast go test -race -count=1 -shuffle=on -tags system ./internal/system/... ./internal/crash 2>&1 | tee $(BIN)/system.log
+
+# The tests mostly wait for devices, so more of them run at once than there are cores.
+.PHONY: firmware
+firmware: firmware-tools build ## Build the C client and its examples, and run them against the real binary
+	$(MAKE) -s -j $$(nproc) -C firmware-examples OUT=$(BIN)/firmware
+	SYSTEM_TEST_BINARY=$(BIN)/holdfast go test -count=1 -v -parallel 8 -tags system,firmware -run '^TestFirmware' ./internal/system 2>&1 | \
+		grep -v '^=== ' | tee $(BIN)/firmware.log
 
 # How often `crash` kills the server, and the seed of its random moments (printed by each run).
 CRASH_ROUNDS ?= 60
@@ -207,6 +215,20 @@ bench-compare: ## Go benchmarks of REF (default HEAD~1) against the working tree
 	go test -run '^$$' -bench '$(BENCH)' -benchmem -count $(COUNT) $(PKG) | tee "$$dir/new.txt"; \
 	go run $(BENCHSTAT) "$$dir/old.txt" "$$dir/new.txt"
 
+# Installs the Debian packages in the shell array `missing`.
+define install_missing
+if [ $${#missing[@]} -gt 0 ]; then \
+	as_root=(); \
+	if [ "$$(id -u)" -ne 0 ]; then \
+		command -v sudo >/dev/null || { echo "missing Debian packages: $${missing[*]}; install them as root and run this again"; exit 1; }; \
+		as_root=(sudo); \
+	fi; \
+	command -v apt-get >/dev/null || { echo "missing: $${missing[*]}; this system has no apt-get, install them by its own means"; exit 1; }; \
+	"$${as_root[@]}" apt-get update -q; \
+	"$${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$${missing[@]}"; \
+fi
+endef
+
 # The race detector needs a C compiler; the end-to-end tests need a browser, mosquitto, and client libraries in C, Python and
 # JavaScript (internal/system/testdata/clients). Debian's own python3 sees Debian's Python packages, another may not.
 .PHONY: install-tools
@@ -222,16 +244,7 @@ install-tools: ## Install what `make test` needs and is missing (Debian packages
 	command -v chromium >/dev/null || missing+=(chromium); \
 	command -v node >/dev/null || missing+=(nodejs); \
 	command -v npm >/dev/null || missing+=(npm); \
-	if [ $${#missing[@]} -gt 0 ]; then \
-		as_root=(); \
-		if [ "$$(id -u)" -ne 0 ]; then \
-			command -v sudo >/dev/null || { echo "missing Debian packages: $${missing[*]}; install them as root and run this again"; exit 1; }; \
-			as_root=(sudo); \
-		fi; \
-		command -v apt-get >/dev/null || { echo "missing: $${missing[*]}; this system has no apt-get, install them by its own means"; exit 1; }; \
-		"$${as_root[@]}" apt-get update -q; \
-		"$${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$${missing[@]}"; \
-	fi
+	$(install_missing)
 	@mkdir -p $(BIN)
 	@if ! cmp -s $(MQTTJS)/package-lock.json $(BIN)/mqttjs/installed; then \
 		mkdir -p $(BIN)/mqttjs; \
@@ -243,6 +256,20 @@ install-tools: ## Install what `make test` needs and is missing (Debian packages
 		echo "building golangci-lint $(GOLANGCI_VERSION) into bin (takes some minutes)"; \
 		GOBIN=$(BIN) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_VERSION); \
 	fi
+
+# One clang compiles for all processors, and is a fraction of the size of a gcc for each.
+.PHONY: firmware-tools
+firmware-tools: ## Install what `make firmware` needs and is missing (clang, QEMU, mbedTLS, lwIP)
+	@missing=(); \
+	command -v gcc >/dev/null || missing+=(gcc libc6-dev); \
+	command -v clang >/dev/null || missing+=(clang); \
+	command -v ld.lld >/dev/null || missing+=(lld); \
+	compgen -G "$$(clang -print-resource-dir 2>/dev/null)/lib/*/libclang_rt.fuzzer*" >/dev/null || missing+=(libclang-rt-dev); \
+	command -v qemu-arm >/dev/null && command -v qemu-mipsel >/dev/null || missing+=(qemu-user); \
+	command -v qemu-system-arm >/dev/null || missing+=(qemu-system-arm); \
+	[ -e /usr/include/mbedtls/ssl.h ] || missing+=(libmbedtls-dev); \
+	[ -e /usr/include/lwip/lwipopts.h ] || missing+=(liblwip-dev); \
+	$(install_missing)
 
 .PHONY: generate
 generate: ## Write generated files anew: reference pages in docs, new promises in api/next
