@@ -2,7 +2,7 @@
 version: "2"
 run:
   timeout: 15m
-  build-tags: [system]
+  build-tags: [system, firmware]
 linters:
   default: none
   enable:
