@@ -13,12 +13,13 @@ func (c *Config) Warnings() (lines []string) {
 	asks := slices.ContainsFunc(listeners, func(l Listener) bool {
 		return l.ClientCert == ClientCertOptional || l.ClientCert == ClientCertRequired
 	})
+	_, secureAPI := c.APIAddress()
 	a := &c.Auth
 	for _, w := range []struct {
 		useless bool
 		text    string
 	}{
-		{c.TLS.Cert != "" && !speaksTLS, "tls.cert: no listener speaks TLS, so the certificate is never used: add one, as in mqtts://HOST:8883 (--listen)"},
+		{c.TLS.Cert != "" && !speaksTLS && !secureAPI, "tls.cert: no listener speaks TLS, so the certificate is never used: add one, as in mqtts://HOST:8883 (--listen)"},
 		{c.TLS.CA != "" && !asks, "tls.ca: no listener asks for the certificates of clients: add the option client-cert, as in mqtts://HOST:8883?client-cert=required"},
 		{a.ByCertificate() && !asks, "auth.certificate_user: no listener asks for the certificates of clients: add the option client-cert, as in mqtts://HOST:8883?client-cert=required"},
 		{a.HTTPHeaderFile != "" && a.HTTPURL == "", "auth.http_header_file: no web service gets this header: set auth.http_url"},

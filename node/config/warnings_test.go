@@ -13,6 +13,7 @@ func TestWarnings(t *testing.T) {
 	}{
 		{"defaults", func(*Config) {}, ""},
 		{"TLS without a listener for it", func(c *Config) { c.TLS = TLS{Cert: "c", Key: "k"} }, "tls.cert"},
+		{"TLS for the API", func(c *Config) { c.TLS, c.API = TLS{Cert: "c", Key: "k"}, "https://127.0.0.1:8088" }, ""},
 		{"TLS with one", func(c *Config) {
 			c.TLS, c.Listen = TLS{Cert: "c", Key: "k"}, []string{"mqtt://127.0.0.1", "wss://127.0.0.1"}
 		}, ""},
