@@ -76,6 +76,10 @@ type Options struct {
 	// Callers is the number of requests at a time, and Batch that of messages in each. With 1, a
 	// message has a request of its own.
 	Callers, Batch int
+	// Audience is the number of further devices, which get one broadcast after the measured time. 0 means
+	// no broadcast; with one, Callers may be 0. BroadcastRate is its rate in devices a second, or 0 for all
+	// at once.
+	Audience, BroadcastRate int
 
 	// Window is the maximum number of outstanding messages of a publisher, 1 to 65,535. See the
 	// package comment.
@@ -193,10 +197,12 @@ func (o *Options) Validate() error {
 		n    int
 	}{
 		{"clients", o.Clients}, {"pairs", o.Pairs}, {"publishers", o.Publishers}, {"subscribers", o.Subscribers},
-		{"messages", o.Messages}, {"in-flight", o.InFlight}, {"callers", o.Callers}, {"batch", o.Batch}, {"loops", o.Loops}, {"sample-every", o.SampleEvery},
+		{"messages", o.Messages}, {"in-flight", o.InFlight}, {"batch", o.Batch}, {"loops", o.Loops}, {"sample-every", o.SampleEvery},
 	} {
 		check(n.n >= 1, "%s must be at least 1, not %d", n.name, n.n)
 	}
+	check(o.Callers >= 1 || o.Callers == 0 && o.Audience > 0, "callers must be at least 1, or 0 with a broadcast, not %d", o.Callers)
+	check(o.Audience >= 0 && o.BroadcastRate >= 0 && (o.Audience > 0 || o.BroadcastRate == 0), "broadcast and its rate must not be negative, and a rate needs a broadcast")
 	check(o.Batch <= 1000, "batch must be at most 1000, not %d", o.Batch)
 	check(o.Window >= 1 && o.Window <= 65535, "window must be 1 to 65535, not %d", o.Window)
 	check(o.Mode != Sleepers || !o.Burst, "sleepers come in waves: no burst")
@@ -218,7 +224,7 @@ func (o *Options) connections() int {
 	case FanOut:
 		return o.Subscribers + 1
 	case Push:
-		return o.Subscribers + o.Callers
+		return o.Subscribers + o.Audience + o.Callers
 	case FanIn:
 		return o.Publishers + 1
 	case Sleepers: // its clients connect one after the other

@@ -5,12 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/json"
-	"fmt"
-	"io"
-	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +15,8 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 )
 
-// runPush lets callers of the HTTP API push to connected devices, as fast as it answers.
+// runPush lets callers of the HTTP API push to connected devices, as fast as it answers. A broadcast may
+// follow, while they go on.
 func (f *fleet) runPush(r *Result) error {
 	o := f.opts
 	devices := make([]string, o.Subscribers)
@@ -31,13 +27,27 @@ func (f *fleet) runPush(r *Result) error {
 		c.role = &pushDevice{m: c.meter, from: make([]tracker, o.Callers)}
 		devices[i], clients[i] = c.id, c
 	}
-	if err := f.join(r, clients); err != nil {
+	a, hearers := f.audience()
+	if err := f.join(r, append(clients, hearers...)); err != nil {
 		return err
 	}
+	if o.Callers == 0 {
+		return f.broadcast(r, a)
+	}
 	stop := f.call(devices)
-	err := f.measure(r, nil)
-	stop()
-	if err != nil {
+	err := f.measurePushes(r)
+	if err == nil && o.Audience > 0 {
+		err = f.broadcast(r, a)
+	}
+	if stop(); err != nil {
+		return err
+	}
+	return f.drain(r, 1)
+}
+
+// measurePushes measures while the callers push.
+func (f *fleet) measurePushes(r *Result) error {
+	if err := f.measure(r, nil); err != nil {
 		return err
 	}
 	h, err := f.histogram(f.ctx, func(m *meter) *hdrhistogram.Histogram { return m.ack })
@@ -46,18 +56,19 @@ func (f *fleet) runPush(r *Result) error {
 	}
 	l := latencyOf(h)
 	r.Messages.AckLatency = &l
-	return f.drain(r, 1)
+	return nil
 }
 
 // call starts the callers. stop ends them, and waits for the answers to their last requests.
 func (f *fleet) call(devices []string) (stop func()) {
 	o := f.opts
-	api := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers}, Timeout: time.Minute}
 	var over atomic.Bool
 	var work sync.WaitGroup
 	for i := range o.Callers {
-		c := &caller{fleet: f, index: uint32(i), api: api, devices: devices, next: make([]uint32, len(devices)), at: i * len(devices) / o.Callers}
+		c := &caller{fleet: f, index: uint32(i), api: apiConn{opts: o}, devices: devices, next: make([]uint32, len(devices)), at: i * len(devices) / o.Callers}
+		c.payload = make([]byte, o.Payload)
 		work.Go(func() {
+			defer c.api.close()
 			for !over.Load() && f.ctx.Err() == nil {
 				if err := c.push(f.ctx); err != nil {
 					f.fault(err)
@@ -69,7 +80,6 @@ func (f *fleet) call(devices []string) (stop func()) {
 	return func() {
 		over.Store(true)
 		work.Wait()
-		api.CloseIdleConnections()
 	}
 }
 
@@ -77,21 +87,22 @@ func (f *fleet) call(devices []string) (stop func()) {
 type caller struct {
 	fleet   *fleet
 	index   uint32
-	api     *http.Client
+	api     apiConn
 	devices []string
 	next    []uint32 // by device: sequence number of the next message
 	at      int      // the next device
+	payload []byte
 	body    bytes.Buffer
 }
 
 // push sends one request, and counts its messages when the answer is there.
 func (c *caller) push(ctx context.Context) error {
 	o, m := c.fleet.opts, c.fleet.meters[int(c.index)%len(c.fleet.meters)]
-	url := strings.TrimSuffix(o.API, "/") + "/v1/push"
+	path := "/v1/push"
 	began := int64(time.Since(m.started)) | 1
 	c.body.Reset()
 	if o.Batch > 1 {
-		url += "/batch"
+		path += "/batch"
 		c.body.WriteByte('[')
 	}
 	for i := range o.Batch {
@@ -103,26 +114,9 @@ func (c *caller) push(ctx context.Context) error {
 	if o.Batch > 1 {
 		c.body.WriteByte(']')
 	}
-	q, err := http.NewRequestWithContext(ctx, http.MethodPost, url, &c.body)
+	answer, err := c.api.post(ctx, path, c.body.Bytes())
 	if err != nil {
 		return err
-	}
-	if o.APIKey != "" {
-		q.Header.Set("Authorization", "Bearer "+o.APIKey)
-	}
-	resp, err := c.api.Do(q)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode != http.StatusOK {
-		var e struct{ Error string }
-		_ = json.Unmarshal(answer, &e) // without a reason, the status must do
-		return fmt.Errorf("%w: the API answers %s: %s", ErrRefused, resp.Status, e.Error)
 	}
 	refused := uint64(bytes.Count(answer, []byte(`"error":`)))
 	took := int64(time.Since(m.started)) - began
@@ -139,7 +133,7 @@ func (c *caller) push(ctx context.Context) error {
 
 // add adds a message for the next device to the request.
 func (c *caller) add(stamp int64) {
-	payload := make([]byte, c.fleet.opts.Payload)
+	payload := c.payload
 	binary.BigEndian.PutUint64(payload[stampAt:], uint64(stamp))
 	binary.BigEndian.PutUint32(payload[publisherAt:], c.index)
 	binary.BigEndian.PutUint32(payload[sequenceAt:], c.next[c.at])

@@ -22,6 +22,8 @@ type Result struct {
 	// Messages is nil in conn, and in sleepers if the clients are not woken.
 	Messages *Messages `json:"messages,omitempty"`
 	Sleepers *Slept    `json:"sleepers,omitempty"`
+	// Broadcast is nil without Options.Audience. If there are no callers, Messages and Broker are nil.
+	Broadcast *Broadcast `json:"broadcast,omitempty"`
 	// Broker is nil without Options.PIDs.
 	Broker    *Broker   `json:"broker,omitempty"`
 	Generator Generator `json:"generator"`

@@ -26,6 +26,9 @@ func (r *Result) WriteText(w io.Writer) error {
 	if r.Messages != nil {
 		r.Messages.rows(row, r)
 	}
+	if r.Broadcast != nil {
+		r.Broadcast.rows(row, r)
+	}
 	if r.Broker != nil {
 		r.Broker.rows(row, r)
 	}

@@ -104,11 +104,14 @@ Examples:
   holdfast bench sleepers --sessions 1000000 --wake=false --keep
 `,
 	bench.Push: `Callers push to the inboxes of connected devices, each with one request at a time. "answer latency" is how long the
-API takes to answer: then the messages are safe. A key comes from HOLDFAST_API_KEY.
+API takes to answer: then the messages are safe. A key comes from HOLDFAST_API_KEY. A broadcast also reaches
+all real devices of the App default: use a node that has none.
 
 Examples:
   holdfast bench push --pid $(pidof holdfast)
   holdfast bench push --batch 1 --callers 64
+  holdfast bench push --broadcast 10000 --callers 0                        how long a broadcast takes
+  holdfast bench push --broadcast 10000 --rate 1000 --batch 1 --callers 4  what a job does to single pushes
 `,
 }
 
@@ -187,6 +190,8 @@ func addBenchFlags(fs *pflag.FlagSet, o *bench.Options) {
 		fs.IntVar(&o.Subscribers, "devices", o.Subscribers, "`number` of connected devices")
 		fs.IntVar(&o.Callers, "callers", o.Callers, "requests at a time")
 		fs.IntVar(&o.Batch, "batch", o.Batch, "messages in a request, up to 1,000")
+		fs.IntVar(&o.Audience, "broadcast", 0, "afterwards, broadcast to this `number` of further devices while the callers go on")
+		fs.IntVar(&o.BroadcastRate, "rate", 0, "`devices` a second for the broadcast; 0 means all at once")
 		o.APIKey = os.Getenv("HOLDFAST_API_KEY")
 	}
 	if o.Mode == bench.Durable {

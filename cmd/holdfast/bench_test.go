@@ -63,6 +63,13 @@ func TestBenchPush(t *testing.T) {
 			t.Errorf("batch of %s: got %d, %q, %q, want deliveries without loss", batch, code, stdout, stderr)
 		}
 	}
+	for callers, rate := range map[string]string{"0": "0", "1": "200"} {
+		code, stdout, stderr := run(t, "", "bench", "push", "--api", urls[0][1], "--url", urls[1][1], "--broadcast", "20", "--rate", rate,
+			"--devices", "3", "--callers", callers, "--batch", "1", "--warmup", "0s", "--duration", "50ms", "--drain", "1m")
+		if code != exitOK || !strings.Contains(stdout, "20 devices in") || !strings.Contains(stdout, ", 0 duplicates") || strings.Contains(stdout, "meanwhile") != (callers == "1") {
+			t.Errorf("broadcast with %s callers: got %d, %q, %q, want it to reach 20 devices once", callers, code, stdout, stderr)
+		}
+	}
 	code, _, stderr := run(t, "", "bench", "push", "--api", urls[0][1]+"/nowhere", "--url", urls[1][1], "--devices", "1")
 	if code != exitFailure || !strings.Contains(stderr, "404") {
 		t.Errorf("a wrong API: got %d, %q, want 1 and its answer", code, stderr)
