@@ -3,7 +3,6 @@ package center
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -140,17 +139,16 @@ func (s *Server) pushBatch(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	var parts []json.RawMessage
-	if err := push.DecodeBatch(body, &parts, maxBatch); err != nil {
+	parts, wrong, err := push.DecodeRequests(body, maxBatch)
+	if err != nil {
 		writeFault(w, err)
 		return
 	}
 	answers := make([]Pushed, len(parts))
 	requests, at := make([]*push.Request, 0, len(parts)), make([]int, 0, len(parts))
-	for i, part := range parts {
-		request, err := push.DecodeRequest(part)
-		if err != nil {
-			answers[i].Error = errorOf(err)
+	for i, request := range parts {
+		if request == nil {
+			answers[i].Error = errorOf(wrong[i])
 			continue
 		}
 		requests, at = append(requests, request), append(at, i)
@@ -319,7 +317,9 @@ func (s *Server) body(w http.ResponseWriter, r *http.Request) ([]byte, bool) {
 func (s *Server) hold(w http.ResponseWriter, r *http.Request) (body []byte, free func(), ok bool) {
 	free = func() {}
 	in := http.MaxBytesReader(w, r.Body, maxBody)
-	body, err := io.ReadAll(io.LimitReader(in, smallBody))
+	first := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), smallBody)+bytes.MinRead))
+	_, err := first.ReadFrom(io.LimitReader(in, smallBody))
+	body = first.Bytes()
 	if err == nil && len(body) == smallBody {
 		select {
 		case s.large <- struct{}{}:

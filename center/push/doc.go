@@ -10,6 +10,7 @@
 // These are values of a [broker.ValueStore], as JSON, under the App of the push:
 //
 //	r/ID/DEVICE 00 STEP   a fact: stored (a), sent (b), ended (c) or recalled (d)
+//	r/SHEET 00 STEP       the usual facts of up to 31 pushes of a batch, not as JSON: see sheet.go
 //	m/ID                  an overview, if the push is for more than one device, or scheduled
 //	p/ID                  the payload of a push with the mode pull
 //	i/KEY                 the ID that was given to an idempotency key, for 24 hours

@@ -60,7 +60,7 @@ func (s *Service) Message(ctx context.Context, app, id, after string) (*Message,
 			m.Next = m.Recipients[maxReceipts-1].Device
 			return false
 		}
-		if sent := s.sent.get(recipient{app, id, device}); sent != 0 {
+		if sent := s.sentAt(recipient{app, id, device}); sent != 0 {
 			h.learn(stepSent, &fact{At: sent})
 		}
 		m.Recipients = append(m.Recipients, h.receipt(device, now))

@@ -91,7 +91,7 @@ func noMessage(id string) *Fault {
 
 // withdraw takes a message back from a device, unless it was sent. h is what is known of it.
 func (s *Service) withdraw(to recipient, h *history, why broker.DropReason) (done bool, f *Fault) {
-	if h.stored == 0 || h.end.End != "" || h.sent != 0 || s.sent.get(to) != 0 {
+	if h.stored == 0 || h.end.End != "" || h.sent != 0 || s.sentAt(to) != 0 {
 		return false, nil
 	}
 	p := &h.place
@@ -146,10 +146,12 @@ func (s *Service) histories(ctx context.Context, app, id, from string, f func(de
 	if from != "" {
 		after = prefix + from
 	}
-	var device string
-	var h *history
+	device, h, fault := s.sheetHistory(ctx, app, id)
+	if fault != nil || h != nil && device < from {
+		return fault
+	}
 	end := false
-	fault := s.loadAll(ctx, app, prefix, after, func(v broker.Value) bool {
+	fault = s.loadAll(ctx, app, prefix, after, func(v broker.Value) bool {
 		of, at, ok := strings.Cut(v.Key[len(prefix):], "\x00")
 		var known fact
 		if !ok || json.Unmarshal(v.Value, &known) != nil {

@@ -71,6 +71,10 @@ type push struct {
 // DecodeRequest reads a Request from JSON. The error is a *Fault.
 func DecodeRequest(body []byte) (*Request, error) {
 	r := new(Request)
+	if decodeFlawless(body, r) {
+		return r, nil
+	}
+	*r = Request{}
 	if f := decode(body, r); f != nil {
 		return nil, f
 	}
@@ -109,16 +113,15 @@ const messageOverhead = 13
 const inbox = "inbox/"
 
 func (r *Request) checkRecipients(p *push) *Fault {
-	var set []string
-	to := &r.To
-	for name, is := range map[string]bool{
-		"device": to.Device != "", "devices": to.Devices != nil, "group": to.Group != "", "topic": to.Topic != "", "broadcast": to.Broadcast,
-	} {
-		if is {
-			set = append(set, name)
+	to, set := &r.To, make([]string, 0, 5)
+	for _, field := range [...]struct {
+		name string
+		set  bool
+	}{{"broadcast", to.Broadcast}, {"device", to.Device != ""}, {"devices", to.Devices != nil}, {"group", to.Group != ""}, {"topic", to.Topic != ""}} {
+		if field.set {
+			set = append(set, field.name)
 		}
 	}
-	slices.Sort(set)
 	switch {
 	case len(set) == 0:
 		return fault(Missing, "to", "say who gets the message: one of device, devices, group, topic, broadcast")
@@ -204,8 +207,10 @@ func (r *Request) checkPayload(p *push) *Fault {
 		p.message.Payload = data
 	case len(r.Payload) > 0 && r.Payload[0] == '"':
 		var text string
-		if err := json.Unmarshal(r.Payload, &text); err != nil {
-			return fault(Wrong, "payload", "%v", err)
+		if !decodeFlawless(r.Payload, &text) {
+			if err := json.Unmarshal(r.Payload, &text); err != nil {
+				return fault(Wrong, "payload", "%v", err)
+			}
 		}
 		p.message.Payload = []byte(text)
 	case r.Payload != nil:
@@ -218,6 +223,8 @@ func (r *Request) checkPayload(p *push) *Fault {
 
 func (r *Request) checkProperties(p *push) *Fault {
 	switch {
+	case r.ContentType == "" && len(r.Properties) == 0:
+		return nil
 	case len(r.ContentType) > maxKey || !isText(r.ContentType):
 		return fault(Wrong, "content_type", "must be text of at most %d bytes", maxKey)
 	case len(r.Properties) > maxProperties:

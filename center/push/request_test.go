@@ -2,6 +2,7 @@ package push
 
 import (
 	"encoding/json"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -97,8 +98,16 @@ func TestRequest(t *testing.T) {
 func FuzzRequest(f *testing.F) {
 	f.Add([]byte(`{"to":{"device":"a"},"payload":"x","ttl":60,"properties":{"a":"b"}}`))
 	f.Add([]byte(`{"to":{"topic":"a/b"},"payload":[1,{"a":null}],"retain":true,"not_before":"2026-03-01T14:00:00+01:00"}`))
+	f.Add([]byte(`{"to":{"devices":[null]},"payload":null,"qos":null,"properties":{}}`))
+	f.Add([]byte(`{"TO":{"device":"\ud800"},"payload": 1 ,"ttl":1,"ttl":2}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r, err := DecodeRequest(body)
+		if want := new(Request); (decode(body, want) == nil) != (err == nil) || err == nil && !reflect.DeepEqual(r, want) {
+			t.Errorf("got %+v, %v, want %+v as package json reads it", r, err, want)
+		}
+		if all := flawlessRequests([]byte("["+string(body)+"]"), 1); all != nil && !reflect.DeepEqual(all[0], r) {
+			t.Errorf("in a batch: got %+v, want %+v, %v", all[0], r, err)
+		}
 		if err != nil {
 			if err.Error() == "" {
 				t.Error("the fault has no reason")

@@ -96,22 +96,52 @@ func (s *Service) admit(sg *sending, app string, r *Request) bool {
 func (s *Service) beginAll(ctx context.Context, all []*sending) {
 	fresh := make([]*sending, 0, len(all))
 	for _, sg := range all {
-		if sg.key != "" && !s.isNew(ctx, sg) {
-			continue
-		}
-		sg.id, fresh = s.newID(), append(fresh, sg)
-		if sg.claim != nil {
-			sg.claim.id = sg.id
-		}
-		if sg.pull {
-			s.shelveBody(sg)
+		if sg.key == "" || s.isNew(ctx, sg) {
+			fresh = append(fresh, sg)
 		}
 	}
 	room := maxRecipients
-	for _, sg := range fresh {
-		if s.begin(ctx, sg, room); sg.begun {
-			room -= len(sg.devices)
+	for _, r := range s.nameAll(fresh) {
+		begin := func() {
+			for _, sg := range r.pushes {
+				if s.begin(ctx, sg, room); sg.begun {
+					room -= len(sg.devices)
+				}
+			}
 		}
+		if r.sheet == nil {
+			begin()
+		} else {
+			s.fill(r.sheet, begin)
+		}
+	}
+}
+
+// run is the pushes of one sheet, or a single push without one.
+type run struct {
+	pushes []*sending
+	sheet  *sheet
+}
+
+// nameAll gives IDs to the pushes, in their order, and begins to store the bodies of those with the mode
+// pull.
+func (s *Service) nameAll(all []*sending) (runs []run) {
+	for len(all) > 0 {
+		r := run{pushes: all[:max(sharers(all), 1)]}
+		if sg := all[0]; len(r.pushes) > 1 {
+			r.sheet = s.newSheet(r.pushes)
+		} else if sg.name(s.newID()); sg.pull {
+			s.shelveBody(sg)
+		}
+		runs, all = append(runs, r), all[len(r.pushes):]
+	}
+	return runs
+}
+
+// name gives the push its ID.
+func (sg *sending) name(id string) {
+	if sg.id = id; sg.claim != nil {
+		sg.claim.id = id
 	}
 }
 

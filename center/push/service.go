@@ -44,9 +44,13 @@ type Service struct {
 	use    sync.RWMutex   // read-locked while the broker is called
 	broker *broker.Broker // nil before Start and after Close; guarded by use
 
+	naming sync.Mutex
+	lastID ulid.ULID // guarded by naming
+
 	claims     claims
 	collapsing sync.Mutex // held while the latest message of a collapse key is looked up and replaced
 	sent       sentTimes
+	sheets     sheets
 	waits      waits
 	counts     counts
 	tally      tally
@@ -127,19 +131,28 @@ func (s *Service) runUpkeep() {
 	for {
 		select {
 		case <-tick.C:
-			s.sent.flush(s.cfg.Now().Add(-sentDelay).UnixMilli(), s.saveSent)
+			s.flushSent(s.cfg.Now().Add(-sentDelay))
 			s.saveCounts()
 		case <-s.ended:
-			s.sent.flush(s.cfg.Now().Add(time.Hour).UnixMilli(), s.saveSent)
+			s.flushSent(s.cfg.Now().Add(time.Hour))
 			s.saveCounts()
 			return
 		}
 	}
 }
 
-// newID returns an ID for a message. IDs sort by time.
+// newID returns an ID for a message. IDs sort by time. The last character is 0: the others are for
+// the rows of a sheet.
 func (s *Service) newID() string {
-	return ulid.MustNewDefault(s.cfg.Now()).String()
+	s.naming.Lock()
+	defer s.naming.Unlock()
+	for {
+		id := ulid.MustNewDefault(s.cfg.Now())
+		if id[len(id)-1] &^= byte(sheetRows); id != s.lastID {
+			s.lastID = id
+			return id.String()
+		}
+	}
 }
 
 // isID reports whether id may be an ID of a message. IDs are part of keys.

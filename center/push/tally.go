@@ -21,7 +21,8 @@ func periodOf(id string) string { return id[:min(len(id), periodLength)] }
 
 // tally counts the values in the Store that are receipts: the facts, and the overviews. They are
 // counted by App and by period of the ID, so that nobody has to read them all to find the oldest. After a
-// crash, up to trimEvery of them are not counted. They expire all the same.
+// crash, up to trimEvery of them are not counted. They expire all the same. Each row of a sheet counts
+// as a value.
 //
 // A value is counted until it is removed, or until all values of its period have expired. So there may
 // be fewer values than the tally says, but not for longer than receipts are kept.
@@ -211,9 +212,9 @@ func (s *Service) isClosed() bool {
 // forget removes the oldest receipts of an App and period: as many as take least values, or all. It
 // returns how many values it has removed, and whether these are all. It blocks.
 func (s *Service) forget(app, period string, least int) (n int, all bool, f *Fault) {
-	remove := func(key string) {
+	remove := func(key string, values int) {
 		s.cfg.Store.SetValue(app, key, nil, time.Time{}, nil)
-		n++
+		n += values
 	}
 	all = true
 	var device, stop string // the facts about a device go together; stop is the first message that keeps some
@@ -224,7 +225,7 @@ func (s *Service) forget(app, period string, least int) (n int, all bool, f *Fau
 			return false
 		}
 		device = of
-		remove(v.Key)
+		remove(v.Key, factsIn(v))
 		return true
 	})
 	if f != nil {
@@ -241,7 +242,7 @@ func (s *Service) forget(app, period string, least int) (n int, all bool, f *Fau
 			n++ // it is about a push for later, or a job that has not ended. It expires after that
 			return true
 		}
-		remove(v.Key)
+		remove(v.Key, 1)
 		return true
 	})
 	return n, all && f == nil, f

@@ -21,25 +21,38 @@ func (s *Service) Track(e broker.Tracked) {
 		return
 	}
 	now := s.cfg.Now().UnixMilli()
-	to := recipient{app: e.App, id: id, device: e.ClientID}
+	if !s.noteOnSheet(&e, now) {
+		s.noteEvent(&e, now)
+	}
+	switch {
+	case e.Event == broker.EventStored:
+		s.entered(id)
+	case e.Event != broker.EventSent || e.QoS == 0:
+		s.waits.settle(id, e.Event != broker.EventDropped)
+	}
+}
+
+// storedFact returns the fact of an EventStored.
+func storedFact(e *broker.Tracked, now int64) fact {
+	f := fact{At: now, Mailbox: uint64(e.Entry.Mailbox), Seq: e.Entry.Seq, Size: e.Entry.Size, Body: e.Entry.Body, QoS: byte(e.QoS)}
+	if x := e.Message.Expires; !x.IsZero() {
+		f.Expires = x.UnixMilli()
+	}
+	return f
+}
+
+// noteEvent stores an event, which happened at now, as a fact with a key of its own.
+func (s *Service) noteEvent(e *broker.Tracked, now int64) {
+	to := recipient{app: e.App, id: e.Message.ID, device: e.ClientID}
 	switch e.Event {
 	case broker.EventStored:
-		f := fact{At: now, Mailbox: uint64(e.Entry.Mailbox), Seq: e.Entry.Seq, Size: e.Entry.Size, Body: e.Entry.Body, QoS: byte(e.QoS)}
-		if x := e.Message.Expires; !x.IsZero() {
-			f.Expires = x.UnixMilli()
-		}
-		s.note(to, stepStored, &f, nil)
-		s.entered(id)
+		s.note(to, stepStored, new(storedFact(e, now)), nil)
 	case broker.EventSent:
-		if e.QoS == 0 {
-			s.note(to, stepSent, &fact{At: now}, nil)
-			s.waits.settle(id, true)
-		} else if !s.sent.put(to, now) {
-			s.note(to, stepSent, &fact{At: now}, nil)
+		if e.QoS == 0 || !s.sent.put(to, now) {
+			s.saveSent(to, now)
 		}
 	case broker.EventAcknowledged:
 		s.note(to, stepEnded, &fact{At: now, End: Acknowledged, Sent: s.sent.take(to)}, nil)
-		s.waits.settle(id, true)
 	case broker.EventDropped:
 		f := fact{At: now, End: Dropped, Reason: e.Reason.String(), Sent: s.sent.take(to)}
 		switch e.Reason {
@@ -51,7 +64,6 @@ func (s *Service) Track(e broker.Tracked) {
 			f.End, f.Reason = Withdrawn, ""
 		}
 		s.note(to, stepEnded, &f, nil)
-		s.waits.settle(id, false)
 	}
 }
 
@@ -75,6 +87,15 @@ func (s *Service) note(to recipient, at step, f *fact, c broker.Commit) {
 
 // saveSent stores when a message was sent that is not acknowledged yet.
 func (s *Service) saveSent(to recipient, at int64) { s.note(to, stepSent, &fact{At: at}, nil) }
+
+// sentAt returns when a message was sent, if that is only known in RAM. Otherwise it returns 0.
+func (s *Service) sentAt(to recipient) int64 { return earliest(s.sheets.sent(to.id), s.sent.get(to)) }
+
+// flushSent stores the times in RAM that are before the given one.
+func (s *Service) flushSent(before time.Time) {
+	s.sheets.flush(before.UnixMilli(), s.saveSent)
+	s.sent.flush(before.UnixMilli(), s.saveSent)
+}
 
 // Most devices acknowledge at once. So the time at which a message was sent is kept in RAM, and
 // stored with the acknowledgement, or after sentDelay.
