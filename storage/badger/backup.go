@@ -19,47 +19,50 @@ import (
 // Data that the disk has damaged is left out. The backup is usable all the same, but Backup returns
 // ErrDamaged until somebody has dealt with the damage.
 func (s *Store) Backup(ctx context.Context, w io.Writer) error {
-	err := s.tool(ctx, "backup", func(txn *bdb.Txn) error {
-		p := progress{s: s, ctx: ctx, what: "backup"}
-		if err := s.scrub.all(p.ended); err != nil {
-			return err
-		}
-		b, unread := newBackupWriter(w), 0
-		it := iterate(txn, nil)
-		defer it.Close()
-		for it.Rewind(); it.Valid(); it.Next() {
-			if err := p.step(); err != nil {
-				return err
-			}
-			item := it.Item()
-			var written error
-			err := readValue(item, func(value []byte) error {
-				written = b.add(frame{key: item.Key(), value: value, until: item.ExpiresAt()})
-				return nil
-			})
-			switch {
-			case errors.Is(err, errLost):
-				s.lose(item.Key())
-			case err != nil:
-				s.corrupt(item.Key(), err)
-				unread++
-			}
-			if written != nil {
-				return written
-			}
-		}
-		if err := b.end(); err != nil {
-			return err
-		}
-		if unread > 0 {
-			return fmt.Errorf("%w: %d values can't be read", ErrDamaged, unread)
-		}
-		return s.scrub.err()
-	})
+	err := s.tool(ctx, "backup", func(txn *bdb.Txn) error { return s.backup(ctx, txn, w) })
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
 	return nil
+}
+
+// backup writes all that txn sees to w.
+func (s *Store) backup(ctx context.Context, txn *bdb.Txn, w io.Writer) error {
+	p := progress{s: s, ctx: ctx, what: "backup"}
+	if err := s.scrub.all(p.ended); err != nil {
+		return err
+	}
+	b, unread := newBackupWriter(w), 0
+	it := iterate(txn, nil)
+	defer it.Close()
+	for it.Rewind(); it.Valid(); it.Next() {
+		if err := p.step(); err != nil {
+			return err
+		}
+		item := it.Item()
+		var written error
+		err := readValue(item, func(value []byte) error {
+			written = b.add(frame{key: item.Key(), value: value, until: item.ExpiresAt()})
+			return nil
+		})
+		switch {
+		case errors.Is(err, errLost):
+			s.lose(item.Key())
+		case err != nil:
+			s.corrupt(item.Key(), err)
+			unread++
+		}
+		if written != nil {
+			return written
+		}
+	}
+	if err := b.end(); err != nil {
+		return err
+	}
+	if unread > 0 {
+		return fmt.Errorf("%w: %d values can't be read", ErrDamaged, unread)
+	}
+	return s.scrub.err()
 }
 
 // tool runs a long read of the whole database for an operator. walk reads its own snapshot on the

@@ -2,6 +2,7 @@ package badger
 
 import (
 	"errors"
+	"math"
 	"time"
 )
 
@@ -17,7 +18,9 @@ func (s *Store) commitLoop() {
 	lim := s.bounds()
 	for b := range s.free {
 		if !s.next(b, lim, timer) {
-			s.letRead() // so that the journal is empty at the next start
+			if s.leads == nil {
+				s.letRead() // so that the journal is empty at the next start
+			}
 			return
 		}
 		s.commit(b)
@@ -29,6 +32,9 @@ func (s *Store) commitLoop() {
 // writes besides its operations, each of which may add a body. If that is not enough, the batch is
 // written in two transactions.
 func (s *Store) bounds() bounds {
+	if s.leads != nil {
+		return bounds{soft: s.opts.MaxBatch, hard: math.MaxInt, softBytes: copyBatch, hardBytes: math.MaxInt64}
+	}
 	count, size := s.db.MaxBatchCount(), s.db.MaxBatchSize()
 	lim := bounds{soft: s.opts.MaxBatch, hard: int(count/2) - 8, softBytes: size / 4, hardBytes: size / 10 * 9}
 	lim.soft = min(lim.soft, lim.hard)
@@ -93,7 +99,14 @@ func (q *queue) rest(state waiting, timer *time.Timer, d time.Duration) (ticked 
 
 // commit writes a batch and records the results. tellLoop passes them to the Commits.
 func (s *Store) commit(b *batch) {
-	s.checkSpace(b.bytes)
+	if l := s.leads; l != nil {
+		l.copy.mu.Lock()
+		defer l.copy.mu.Unlock()
+		l.copy.checkSpace(b.bytes)
+		s.q.setFull(s.Refuses())
+	} else {
+		s.checkSpace(b.bytes)
+	}
 	w := writer{s: s, b: b}
 	w.write()
 	s.q.settled(b.bytes, !s.recent.empty())

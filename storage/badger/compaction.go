@@ -91,8 +91,7 @@ func (t compactionTracer) Start(ctx context.Context, name string, o ...trace.Spa
 type compactionSpan struct{ trace.Span }
 
 // SetAttributes implements trace.Span. Badger sets the attribute Compaction before it reads the
-// tables. The span does not name its database, so the tables of all open databases are verified; a
-// process normally has one.
+// tables. The span does not name its database, so all open databases are asked.
 func (s compactionSpan) SetAttributes(attributes ...attribute.KeyValue) {
 	s.Span.SetAttributes(attributes...)
 	for _, a := range attributes {
@@ -107,6 +106,7 @@ func (s compactionSpan) SetAttributes(attributes ...attribute.KeyValue) {
 			open = append(open, s)
 		}
 		c.mu.Unlock()
+		about.ofAny = len(open) > 1
 		for _, s := range open {
 			s.beforeCompaction(about)
 		}
@@ -126,10 +126,10 @@ const (
 func (s *scrubber) beforeCompaction(c compaction) {
 	for try := 0; ; try++ {
 		err := s.verifyFor(c)
-		if err == nil {
+		if err == nil && !s.paused.Load() {
 			return
 		}
-		if try%compactionTell == 0 {
+		if err != nil && try%compactionTell == 0 {
 			s.failed(err)
 		}
 		if s.closing.Load() {
@@ -143,6 +143,9 @@ func (s *scrubber) verifyFor(c compaction) error {
 	tables, err := s.tables()
 	if err != nil {
 		return err
+	}
+	if c.foreign(tables) {
+		return nil
 	}
 	for i, t := range tables {
 		var next []byte // first key of the next table in the level; all keys of this table come before it
@@ -163,12 +166,22 @@ func (s *scrubber) verifyFor(c compaction) error {
 type compaction struct {
 	levels []int
 	ranges []keyRange
+	ofAny  bool // several databases are open, and it may belong to any of them
 }
 
 // keyRange is the keys from left to right, both included, or all keys.
 type keyRange struct {
 	left, right []byte
 	all         bool
+}
+
+// foreign reports whether the compaction certainly belongs to another database. Its first range
+// begins with the first key of one of its tables.
+func (c compaction) foreign(tables []scrubTable) bool {
+	if !c.ofAny || len(c.ranges) == 0 || c.ranges[0].all || c.ranges[0].left == nil {
+		return false
+	}
+	return !slices.ContainsFunc(tables, func(t scrubTable) bool { return bytes.Equal(t.first, c.ranges[0].left) })
 }
 
 // touches reports whether the compaction may read a table. first is the first key of the table;

@@ -33,6 +33,9 @@
 // DeleteSession leaves a tombstone. The mailbox is deleted in pieces afterwards, if necessary after
 // a restart. Calls for a mailbox that is being deleted have no effect, and reads of it wait.
 //
+// In a cluster, each shard has a directory of its own, and a replicated log takes the place of the
+// journal; see Copy.
+//
 // # Layout
 //
 // This is version 1. Numbers are unsigned varints of encoding/binary ("uvarint") unless a width is given; those in keys are big
@@ -49,6 +52,7 @@
 //	v d                                nothing; written to be dropped, see flushTree
 //	v m                                the directory's mark (uvarint), see readMark
 //	v k                                the same as under v n (uvarint), unless a version without a journal has written since
+//	v h                                in a Copy: no write of a later batch is in the database (uvarint)
 //	s App (string) Client Identifier   record of a Session; until 30 days after its end if that is known
 //	S SHA-256 (32)                     the same, where both together have more than 8,192 bytes; the digest is of what
 //	                                   would follow the s

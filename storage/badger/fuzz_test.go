@@ -133,7 +133,7 @@ func FuzzKeys(f *testing.F) {
 		if len(key) == 0 {
 			return
 		}
-		ch := checker{s: &Store{clock: fuzzClock()}, needed: map[uint64]bool{1: false}}
+		ch := checker{s: &Store{database: new(database), clock: fuzzClock()}, needed: map[uint64]bool{1: false}}
 		_ = ch.value(key, value)
 		if mb, kind, rest, err := splitMailbox(key); err == nil && kind == mailboxEntry {
 			if got := append(append(mailboxPrefix(mb), kind), rest...); !bytes.Equal(got[1:], key[1:]) {

@@ -40,6 +40,7 @@ const (
 	recordForced  = 1
 	recordSet     = 0
 	recordDeleted = 1
+	recordFresh   = 2 // like recordSet, for a key that does not exist; only in the batches of a Copy
 )
 
 // errJournalFull means that the journal accepts no more records until they have gone to the
@@ -160,13 +161,7 @@ func appendRecord(b, mark []byte, number uint64, forced bool, cs []change) []byt
 	b = append(b, mark...)
 	b = append(b, make([]byte, recordHeader-recordMark)...)
 	for i := range cs {
-		c := &cs[i]
-		if c.deleted {
-			b = appendBytes(append(b, recordDeleted), c.key)
-			continue
-		}
-		b = binary.AppendUvarint(appendBytes(append(b, recordSet), c.key), c.until)
-		b = appendBytes(b, c.value)
+		b = appendChange(b, &cs[i], recordSet)
 	}
 	h := b[at:]
 	binary.BigEndian.PutUint32(h[8:], uint32(len(h)-recordHeader))
@@ -176,6 +171,14 @@ func appendRecord(b, mark []byte, number uint64, forced bool, cs []change) []byt
 	}
 	binary.BigEndian.PutUint32(h[21:], recordSum(h))
 	return b
+}
+
+// appendChange encodes a change. set is its kind, unless it is a deletion.
+func appendChange(b []byte, c *change, set byte) []byte {
+	if c.deleted {
+		return appendBytes(append(b, recordDeleted), c.key)
+	}
+	return appendBytes(binary.AppendUvarint(appendBytes(append(b, set), c.key), c.until), c.value)
 }
 
 // recordSum returns the checksum of a record. The length in the record must be right.

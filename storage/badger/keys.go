@@ -32,6 +32,7 @@ const (
 	metaMark    = 'm'
 	metaJournal = 'j'
 	metaLeaseIs = 'k'
+	metaHigh    = 'h'
 )
 
 // The byte after the mailbox number in the keys of a mailbox.

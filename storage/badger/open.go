@@ -40,6 +40,19 @@ const vlogEntries = 16
 //
 // Errors: ErrInUse, ErrLayout, ErrManifest, ErrNoSpace, fs.ErrPermission, or an error of Badger.
 func Open(ctx context.Context, o Options) (*Store, error) {
+	s, err := openDir(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	s.prepare()
+	s.checkSpace(0)
+	s.start()
+	s.maintain()
+	return s, nil
+}
+
+// openDir returns a Store whose goroutines have not been started.
+func openDir(ctx context.Context, o Options) (*Store, error) {
 	o, err := o.withDefaults()
 	if err != nil {
 		return nil, err
@@ -52,13 +65,12 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{opts: o, log: o.Logger, lock: lock, done: make(chan struct{}), scrub: scrub}
+	s := &Store{database: &database{opts: o, log: o.Logger, lock: lock, scrub: scrub}}
 	if err := s.open(); err != nil {
 		s.scrub.unwatch()
 		lock.Close()
 		return nil, fmt.Errorf("open data directory %s: %w", o.Dir, err)
 	}
-	s.start()
 	return s, nil
 }
 
@@ -158,6 +170,11 @@ func (s *Store) init() error {
 	if err != nil {
 		return err
 	}
+	cached := cacheBytes
+	if s.leads != nil {
+		last = 0 // one leader with a wrong clock must not set the clocks of all later ones
+		cached = copyCache
+	}
 	s.clock = newClock(s.opts.hooks.now(), int64(last), s.opts.MailboxAge)
 	s.timeSaved = int64(last)
 	if s.lease, err = getNumber(txn, metaKey(metaLease, "")); err != nil {
@@ -172,7 +189,7 @@ func (s *Store) init() error {
 	s.number.Store(s.lease)
 	s.bodies = newBodies(s.lease, s.newNumber)
 	s.bodies.expire(s.clock.badgerNow())
-	s.cache = newCache(cacheBytes)
+	s.cache = newCache(cached)
 	return s.openLogs(txn)
 }
 
@@ -207,8 +224,9 @@ func getNumber(txn *bdb.Txn, key []byte) (uint64, error) {
 	return decodeNumber(b)
 }
 
-// start starts the Store's goroutines.
-func (s *Store) start() {
+// prepare makes the Store's queues.
+func (s *Store) prepare() {
+	s.done = make(chan struct{})
 	s.q = newQueue(s.opts.MaxPending, min(max(s.opts.MaxBatch/4, 1), 64))
 	s.purging = make(map[broker.Mailbox]*purging)
 	s.readers.cond.L, s.purges.cond.L = &s.readers.mu, &s.purges.mu
@@ -216,7 +234,10 @@ func (s *Store) start() {
 	for range batches {
 		s.free <- new(batch)
 	}
-	s.checkSpace(0)
+}
+
+// start starts the goroutines that serve the Store's calls.
+func (s *Store) start() {
 	s.started = newSnapshot(s.db)
 	s.counts.done = make(chan struct{})
 	s.resumePurges()
@@ -228,12 +249,17 @@ func (s *Store) start() {
 	}
 	s.workers.Go(s.purgeLoop)
 	s.workers.Go(s.upkeep)
-	s.workers.Go(s.scrubLoop)
-	s.reclaimer.stopped = make(chan struct{})
-	go s.reclaimLoop()
 	if !s.opts.hooks.noScan {
 		s.workers.Go(s.scan)
 	}
+}
+
+// maintain starts the goroutines that look after the files.
+func (s *Store) maintain() {
+	s.workers.Go(s.watchFiles)
+	s.workers.Go(s.scrubLoop)
+	s.reclaimer.stopped = make(chan struct{})
+	go s.reclaimLoop()
 }
 
 // resumePurges continues to delete mailboxes whose deletion was interrupted by a crash or by Close.
@@ -254,7 +280,9 @@ func (s *Store) resumePurges() {
 func (s *Store) Close() error {
 	s.closing.Do(func() {
 		close(s.done)
-		s.scrub.closing.Store(true)
+		if s.leads == nil {
+			s.scrub.closing.Store(true)
+		}
 		s.purges.close()
 		s.q.close()
 		s.commits.Wait()
@@ -263,6 +291,11 @@ func (s *Store) Close() error {
 		s.workers.Wait()
 		if s.opts.hooks.noScan {
 			s.started.release()
+		}
+		if s.leads != nil { // the Copy closes the database
+			s.tools.Lock()
+			defer s.tools.Unlock()
+			return
 		}
 		select {
 		case <-s.reclaimer.stopped:

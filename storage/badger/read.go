@@ -98,6 +98,12 @@ func (s *Store) read(o op, what string, get func(*snapshot) error, done func(err
 // reading returns the function that a reader runs for a read.
 func (s *Store) reading(what string, get func(*snapshot) error, done func(error)) func(*snapshot) {
 	return func(snap *snapshot) {
+		if s.leads != nil {
+			if err := s.leads.err(); err != nil {
+				done(err)
+				return
+			}
+		}
 		s.counters.reads.Add(1)
 		err := s.opts.hooks.fault(what)
 		if err == nil {

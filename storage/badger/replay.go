@@ -39,12 +39,15 @@ func readRecord(b, mark []byte, at int) (r record, ok bool) {
 }
 
 // decodeChanges decodes the changes in a record. Their values point into b.
-func decodeChanges(b []byte) ([]change, error) {
-	var cs []change
+func decodeChanges(b []byte) ([]change, error) { return appendDecoded(nil, b) }
+
+// appendDecoded is like decodeChanges, but appends to cs.
+func appendDecoded(cs []change, b []byte) ([]change, error) {
 	for d := (decoder{b: b}); len(d.b) > 0; {
 		var c change
-		switch d.byte() {
-		case recordSet:
+		switch kind := d.byte(); kind {
+		case recordSet, recordFresh:
+			c.fresh = kind == recordFresh
 			c.key, c.until, c.value = d.string(), d.uvarint(), d.bytes()
 		case recordDeleted:
 			c.key, c.deleted = d.string(), true

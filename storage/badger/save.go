@@ -18,6 +18,9 @@ func (s *Store) save(changes []change, older int, direct bool) (safe int, err er
 			return 0, err
 		}
 	}
+	if s.leads != nil {
+		return s.leads.save(changes, direct)
+	}
 	if direct || !s.mayJournal() {
 		return s.toDatabase(changes, older)
 	}
@@ -88,7 +91,7 @@ func (s *Store) toDatabase(changes []change, older int) (safe int, err error) {
 // letRead writes everything in recent to the database, so that readers find it there. If that
 // fails, the journal still has it, and readers get what the database has.
 func (s *Store) letRead() {
-	if s.recent.empty() || s.space.left() == reserve {
+	if s.recent.empty() || s.space.left() == reserve || s.leads != nil { // a leader's reads fail with its writes
 		return
 	}
 	if _, err := s.toDatabase(nil, 0); err != nil {
@@ -171,6 +174,7 @@ type transactions struct {
 	s    *Store
 	txn  *bdb.Txn // nil before the first write
 	slab []bdb.Entry
+	high []byte // in a Copy, the value of highKey for each transaction
 }
 
 // add writes a key. If the current transaction is full, add commits it and begins another one.
@@ -196,6 +200,11 @@ func (t *transactions) add(key string, w *write) (committed bool, err error) {
 
 func (t *transactions) begin() error {
 	t.txn = t.s.db.NewTransaction(true)
+	if t.high != nil {
+		if err := t.txn.Set(highKey, t.high); err != nil {
+			return err
+		}
+	}
 	return t.txn.Set(markKey, t.s.scrub.mark)
 }
 

@@ -24,6 +24,7 @@ type scrubber struct {
 	log     *slog.Logger
 	always  bool // the Store uses SyncAlways
 	closing atomic.Bool
+	paused  atomic.Bool  // compactions must wait; see Copy.KeepExpired
 	places  atomic.Int64 // number of damaged places that nobody has dealt with
 	later   []uint64     // tables still to be verified after the directory was opened
 	opened  bool         // Badger has opened the tables, or is about to

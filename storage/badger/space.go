@@ -126,7 +126,7 @@ func (s *Store) Refuses() error {
 	switch broken := s.broken.Load(); {
 	case broken != nil:
 		return *broken
-	case s.space.left() != plenty:
+	case s.space.left() != plenty, s.leads != nil && s.leads.log.Full():
 		return errDiskFull
 	}
 	return nil

@@ -15,26 +15,37 @@ import (
 // leaseSize is how many numbers are reserved at a time.
 const leaseSize = 1_000_000
 
+// database is an open data directory. The Stores that lead a Copy use the same one, one after the
+// other.
+type database struct {
+	// Static.
+	opts  Options
+	log   *slog.Logger
+	lock  *os.File
+	db    *bdb.DB
+	scrub *scrubber
+
+	counters counters
+	space    space
+	faults   faultLog
+	broken   atomic.Pointer[error] // why nothing is written any more; nil if writes work
+	writing  sync.Mutex            // held during all writes to the database, except those of its own collection
+	recent   recent                // owned by the committer; in a Copy, guarded by its mutex
+}
+
 // Store implements broker.Store. Create one with Open. It is safe for concurrent use.
 type Store struct {
 	// Static.
-	opts   Options
-	log    *slog.Logger
-	lock   *os.File
-	db     *bdb.DB
+	*database
+	leads  *leading // nil on a single node
 	clock  *clock
 	q      *queue
 	bodies *bodies
 	cache  *cache
 	logs   logs
-	scrub  *scrubber
 
-	number   atomic.Uint64 // next number for a mailbox, a body or a place in a log
-	counters counters
-	space    space
-	faults   faultLog
-	parted   sync.Map              // mailboxes that may have parts of receipts; see dropParts
-	broken   atomic.Pointer[error] // why nothing is written any more; nil if writes work
+	number atomic.Uint64 // next number for a mailbox, a body or a place in a log
+	parted sync.Map      // mailboxes that may have parts of receipts; see dropParts
 
 	// Owned by the committer.
 	took      time.Time // time at which it took its last batch
@@ -44,10 +55,8 @@ type Store struct {
 	buffer    []byte   // memory for the values of the next batch
 	changes   []change // memory for the changes of the next batch
 	journal   journal
-	recent    recent
 
 	synced    syncedLogs // owned by upkeep
-	writing   sync.Mutex // held during all writes to the database, except those of its own collection
 	reclaimer reclaimer
 
 	readers readers

@@ -34,7 +34,6 @@ func (s *Store) upkeep() {
 			t.Stop()
 		}
 	}()
-	s.measure()
 	for {
 		select {
 		case <-s.done:
@@ -48,7 +47,20 @@ func (s *Store) upkeep() {
 			}
 		case <-expire.C:
 			s.bodies.expire(s.clock.badgerNow())
-			s.measure()
+		}
+	}
+}
+
+// watchFiles keeps the figures about the files up to date.
+func (s *Store) watchFiles() {
+	every := time.NewTicker(expireEvery)
+	defer every.Stop()
+	for {
+		s.measure()
+		select {
+		case <-s.done:
+			return
+		case <-every.C:
 			if err := s.scrub.count(); err != nil {
 				s.failed("count damage", err)
 			}

@@ -80,6 +80,9 @@ const maxBuffer = 4 << 20
 
 // mayWrite returns the reason why nothing may be written, or nil.
 func (s *Store) mayWrite() error {
+	if s.leads != nil {
+		return s.leads.err()
+	}
 	if s.space.left() == reserve {
 		return errReserveUsed
 	}
@@ -328,7 +331,9 @@ func (w *writer) commit(direct bool) {
 			err = fmt.Errorf("%w: %w", broker.ErrStoreFull, err)
 		}
 		err = fmt.Errorf("commit: %w", err)
-		w.s.failed("commit", err)
+		if w.s.leads == nil { // in a cluster the disk is not to blame
+			w.s.failed("commit", err)
+		}
 		from := 0
 		if safe > 0 {
 			from = w.changes[safe].op
@@ -367,7 +372,7 @@ func (w *writer) meta() {
 		w.lease = n + leaseSize
 		_ = w.put(0, metaKey(metaLease, ""), appendNumber(nil, w.lease), 0)
 	}
-	if now := w.s.clock.now(); now >= w.s.timeSaved+timeEvery {
+	if now := w.s.clock.now(); now >= w.s.timeSaved+timeEvery && w.s.leads == nil {
 		w.saved = now
 		_ = w.put(0, metaKey(metaTime, ""), appendNumber(nil, uint64(now)), 0)
 	}

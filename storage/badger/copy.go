@@ -1,0 +1,187 @@
+package badger
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	bdb "github.com/dgraph-io/badger/v4"
+)
+
+// Sizes for a Copy, in bytes. They are smaller than a single node's, because a node has many copies.
+const (
+	copyMemTable = 8 << 20 // the least that Badger accepts with valueThreshold
+	copyRecent   = 1 << 20 // like maxRecent
+	copyBatch    = 1 << 20 // a batch ends here, unless that would tear a bracket
+	copyCache    = 8 << 20 // like cacheBytes
+)
+
+var highKey = metaKey(metaHigh, "")
+
+// Copy is one node's copy of a shard of a cluster. Programs that embed a broker have no use for it.
+// It is safe for concurrent use.
+//
+// A Copy changes only by the batches of a replicated log. They consist of finished writes, which do
+// not depend on what is stored. After a crash the Copy has all batches up to the last Sync and any
+// part of the later ones. Applying these again makes it whole.
+type Copy struct {
+	base *Store // looks after the files, and takes no calls
+
+	mu      sync.Mutex // guards these and recent; a leader holds it until its batch is committed or undone
+	high    uint64     // no write of a later batch is in the database or in recent
+	changes []change   // memory for Apply
+
+	spaceMu  sync.Mutex                // guards space
+	flushing atomic.Pointer[time.Time] // start of the running write to the database; nil if there is none
+	syncMu   sync.Mutex                // guards base.synced
+}
+
+// OpenCopy is like Open for the directory of a shard. It ignores o.Sync.
+func OpenCopy(ctx context.Context, o Options) (*Copy, error) {
+	o.Sync = SyncNever
+	defaultTo(&o.hooks.memTable, copyMemTable)
+	s, err := openDir(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	s.prepare()
+	s.maintain()
+	c := &Copy{base: s}
+	err = s.db.View(func(txn *bdb.Txn) (err error) {
+		c.high, err = getNumber(txn, highKey)
+		return err
+	})
+	if err != nil {
+		_ = s.Close() // the first error says more
+		return nil, fmt.Errorf("open data directory %s: %w", o.Dir, err)
+	}
+	return c, nil
+}
+
+// Apply makes the writes of a committed batch. The Copy keeps batch, which must not change.
+func (c *Copy) Apply(index uint64, batch []byte) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	changes, err := appendDecoded(c.changes, batch)
+	if err != nil {
+		return fmt.Errorf("%w: batch %d: %w", ErrLayout, index, err)
+	}
+	again := index <= c.high // then the database may have keys that were fresh at the time
+	for i := range changes {
+		changes[i].fresh = changes[i].fresh && !again
+		c.base.recent.apply(&changes[i])
+	}
+	if clear(changes); cap(changes) <= c.base.opts.MaxBatch {
+		c.changes = changes[:0]
+	}
+	c.high = max(c.high, index)
+	if c.base.recent.bytes < copyRecent || c.checkSpace(copyRecent) == reserve {
+		return nil
+	}
+	return c.flushLocked()
+}
+
+// flushLocked writes recent to the database. The log has it all, so a crash in between does no harm.
+func (c *Copy) flushLocked() error {
+	s := c.base
+	if err := s.mayWrite(); err != nil || s.recent.empty() {
+		return err
+	}
+	c.flushing.Store(new(time.Now()))
+	defer c.flushing.Store(nil)
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	t := transactions{s: s, slab: make([]bdb.Entry, 0, s.recent.len()), high: appendNumber(nil, c.high)}
+	defer t.discard()
+	for key, w := range s.recent.keys {
+		if _, err := t.add(key, &w); err != nil {
+			s.breakOn(err)
+			return err
+		}
+	}
+	if err := t.commit(); err != nil {
+		return err
+	}
+	s.recent.clear()
+	return nil
+}
+
+// Sync forces all committed batches onto the disk. After that the log need not keep them.
+func (c *Copy) Sync() error {
+	c.mu.Lock()
+	c.checkSpace(spaceBytes)
+	err := c.flushLocked()
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	s := c.base
+	c.syncMu.Lock()
+	defer c.syncMu.Unlock()
+	s.synced, err = syncLogs(s.opts.Dir, s.synced, s.opts.hooks.force)
+	if err == nil { // a log may have become a table
+		err = syncDir(s.opts.Dir)
+	}
+	s.breakOn(err)
+	return err
+}
+
+func (c *Copy) checkSpace(writing int64) spaceLeft {
+	c.spaceMu.Lock()
+	defer c.spaceMu.Unlock()
+	c.base.checkSpace(writing)
+	return c.base.space.left()
+}
+
+// Backup writes all committed batches to w, in the form that Restore reads. If still is not nil, it is
+// called first, and the Copy does not change until it has returned. Errors are as with Store.Backup.
+// The Copy must not be closed meanwhile.
+func (c *Copy) Backup(ctx context.Context, w io.Writer, still func() error) error {
+	c.mu.Lock()
+	err := c.flushLocked()
+	txn := c.base.db.NewTransaction(false)
+	defer txn.Discard()
+	if err == nil && still != nil {
+		err = still()
+	}
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return guard(func() error { return c.base.backup(ctx, txn, w) })
+}
+
+// CopyHealth is the state of a Copy's disk.
+type CopyHealth struct {
+	Full    bool          // less than MinFree is left
+	NoSpace bool          // not even deletions can be written
+	Damaged bool          // data is lost; see ErrDamaged
+	Broken  error         // why nothing is written until the Copy is opened again
+	Writing time.Duration // for how long the running write to the database has lasted
+}
+
+// Health returns the state of the disk. It does not wait for writes.
+func (c *Copy) Health() CopyHealth {
+	left := c.checkSpace(0)
+	h := CopyHealth{Full: left != plenty, NoSpace: left == reserve, Damaged: c.base.scrub.places.Load() > 0}
+	if broken := c.base.broken.Load(); broken != nil {
+		h.Broken = *broken
+	}
+	if since := c.flushing.Load(); since != nil {
+		h.Writing = time.Since(*since)
+	}
+	return h
+}
+
+// KeepExpired stops or resumes compactions, which drop what has expired by the wall clock. Use it while
+// that clock is far ahead. Without compactions, writes stall after about 100 MiB.
+func (c *Copy) KeepExpired(keep bool) { c.base.scrub.paused.Store(keep) }
+
+// Stats is like Store.Stats. It has no figures about waiting calls.
+func (c *Copy) Stats() Stats { return c.base.Stats() }
+
+// Close closes the directory, without a Sync. A Store from Lead must be closed first.
+func (c *Copy) Close() error { return c.base.Close() }
