@@ -1,0 +1,298 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/storage/badger"
+)
+
+// withLeader runs f in a bubble, with three nodes that have committed "before".
+func withLeader(t *testing.T, f func(t *testing.T, c *testCluster, first served)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, 1)
+		first := c.leader()
+		must(t, set(first.Store, "before", "1"))
+		f(t, c, first)
+	})
+}
+
+func TestLeaderDies(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, s served) {
+		for i := range 4 {
+			value := strings.Repeat(fmt.Sprint(i), 1+i*partBytes/2)
+			must(t, set(s.Store, "k", value))
+			dead, died := s.node, time.Now()
+			dead.kill()
+			s = c.next(s)
+			if took := time.Since(died); took > DefaultTimeout*3/2 {
+				t.Errorf("got a leader after %v of fake time, want about %v", took, DefaultTimeout)
+			}
+			wantValue(t, s, "k", value)
+			dead.start()
+		}
+		for _, n := range c.nodes {
+			n.kill()
+		}
+		for _, n := range c.others(s.node) {
+			n.start()
+		}
+		wantValue(t, c.next(s), "before", "1")
+	})
+}
+
+// holdsAtError is a Commit that looks at the Tenure when it is called.
+type holdsAtError struct {
+	s    served
+	fine chan bool
+}
+
+func (h holdsAtError) Committed(err error) { h.fine <- err != nil && !h.s.Holds() }
+
+func TestWriteThatIsNotCommitted(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		first.node.cut.Store(true)
+		commit := holdsAtError{first, make(chan bool, 1)}
+		first.Store.SetValue("app", "before", []byte("lost"), time.Time{}, commit)
+		if got, err := get(first.Store, "before"); err == nil {
+			t.Errorf("read behind the write: got %q, want an error", got)
+		}
+		if !<-commit.fine {
+			t.Error("got success or a Tenure that holds, want neither")
+		}
+		c.next(first)
+		first.node.cut.Store(false)
+		wantValue(t, c.moveTo(first.node), "before", "1")
+		if got := first.node.groups[0].Status().Refused; got != 1 {
+			t.Errorf("got %d refused, want 1", got)
+		}
+	})
+}
+
+func TestWriteThatIsCommittedAfterAll(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		synctest.Wait()
+		first.node.deaf.Store(true)
+		if set(first.Store, "k", "arrived") == nil {
+			t.Error("got success without an answer, want an error")
+		}
+		wantValue(t, c.next(first), "k", "arrived")
+		first.node.deaf.Store(false)
+		wantValue(t, c.moveTo(first.node), "k", "arrived")
+	})
+}
+
+// A late TimeoutNow starts an election while the leader's lease runs. The harness checks the Tenures.
+func TestElectionWithinLease(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("voter restarts ", restart), func(t *testing.T) {
+			withLeader(t, func(t *testing.T, c *testCluster, first served) {
+				candidate, voter := c.others(first.node)[0], c.others(first.node)[1]
+				synctest.Wait()
+				candidate.cut.Store(true) // only the voter knows how long the lease is
+				time.Sleep(DefaultTimeout * 9 / 10)
+				first.node.cut.Store(true)
+				candidate.cut.Store(false)
+				if restart {
+					voter.kill()
+					voter.start()
+				}
+				m := candidate.groups[0].member.Load()
+				_, err := m.pass(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raftProtocol}}, nil)
+				must(t, err)
+				synctest.Wait()
+				if m.State() != raft.Leader || !first.Holds() {
+					t.Errorf("got a %v and a lease %v, want a second leader within the lease", m.State(), first.Holds())
+				}
+				c.next(first)
+			})
+		})
+	}
+}
+
+func TestHandOver(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		away := c.others(first.node)[0]
+		away.kill()
+		time.Sleep(time.Minute)
+		if err := first.node.groups[0].HandOver(t.Context(), away.id); !errors.Is(err, ErrBehind) || !first.Holds() {
+			t.Errorf("to a dead node: got %v, holding %v, want ErrBehind and the same Tenure", err, first.Holds())
+		}
+		if err := away.start().groups[0].HandOver(t.Context(), ""); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("from a follower: got %v, want ErrNotLeader", err)
+		}
+		time.Sleep(2 * DefaultTimeout)
+		began := time.Now()
+		must(t, first.node.groups[0].HandOver(t.Context(), away.id))
+		second := c.next(first)
+		second.Store.SetValue("app", "last", []byte("words"), time.Time{}, nil)
+		must(t, away.groups[0].Close(t.Context()))
+		wantValue(t, c.next(second), "last", "words")
+		if took := time.Since(began); took > DefaultTimeout/2 || second.node != away {
+			t.Errorf("got %s, and %v of fake time, want %s and no wait for a lease", second.node.name, took, away.name)
+		}
+	})
+}
+
+// stall makes the node's log hang until the returned function is called.
+func (n *testNode) stall() (resume func()) {
+	resumed := make(chan struct{})
+	n.disk.Store(new(func() error { <-resumed; return nil }))
+	return func() { close(resumed) }
+}
+
+func TestDiskStalls(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		resume := first.node.stall()
+		if set(first.Store, "k", "0") == nil {
+			t.Error("leader stalls: got success, want an error")
+		}
+		second := c.next(first)
+		must(t, set(second.Store, "k", "1"))
+		resume()
+		wantValue(t, c.moveTo(first.node), "k", "1")
+
+		third, followers := c.leader(), c.others(first.node)
+		resume = followers[0].stall()
+		must(t, set(third.Store, "k", "2"))
+		resumeOther := followers[1].stall()
+		if set(third.Store, "other", "3") == nil {
+			t.Error("both followers stall: got success, want an error")
+		}
+		resume()
+		resumeOther()
+		wantValue(t, c.moveTo(followers[0]), "k", "2")
+	})
+}
+
+func TestDiskIsFull(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		first.node.health.Store(&badger.CopyHealth{Full: true, NoSpace: true})
+		second := c.next(first)
+		must(t, set(second.Store, "k", "1"))
+		second.node.health.Store(&badger.CopyHealth{Full: true})
+		third := c.next(second)
+		eventually(t, "a refusal", func() bool { return errors.Is(set(third.Store, "k", "1"), broker.ErrStoreFull) })
+		deleted := make(result, 1)
+		third.Store.SetValue("app", "before", nil, time.Time{}, deleted)
+		must(t, <-deleted)
+		first.node.health.Store(nil)
+		eventually(t, "a write", func() bool { return set(third.Store, "k", "2") == nil })
+		wantValue(t, c.moveTo(first.node), "before", "")
+	})
+}
+
+func TestDiskFails(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, s served) {
+		for errno, role := range []string{syscall.EIO: "stopped", syscall.ENOSPC: "follower"} {
+			if role == "" {
+				continue
+			}
+			n := s.node
+			n.disk.Store(new(func() error { return syscall.Errno(errno) }))
+			if set(s.Store, "before", "lost") == nil {
+				t.Error("got success, want an error")
+			}
+			s = c.next(s)
+			time.Sleep(5 * DefaultTimeout) // it can't store the new term either
+			n.disk.Store(nil)
+			time.Sleep(5 * DefaultTimeout)
+			if got := n.groups[0].Status().Role; got != role {
+				t.Errorf("after %v: got a %s, want %s", syscall.Errno(errno), got, role)
+			}
+			n.kill()
+			s = c.moveTo(n.start())
+			wantValue(t, s, "before", "1")
+		}
+	})
+}
+
+func TestClockJumps(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, s served) {
+		for _, jump := range []time.Duration{30 * 24 * time.Hour, -time.Minute} {
+			wrong := s.node
+			wrong.skew.Store(int64(jump))
+			s = c.next(s)
+			time.Sleep(2 * DefaultTimeout)
+			if err := s.node.groups[0].HandOver(t.Context(), wrong.id); !errors.Is(err, ErrBehind) || !s.Holds() {
+				t.Errorf("hand-over to a clock that is %v off: got %v, want ErrBehind", jump, err)
+			}
+			if got := wrong.groups[0].Status().Trouble; got != "clock differs" {
+				t.Errorf("got trouble %q, want the clock", got)
+			}
+			wrong.skew.Store(0)
+		}
+	})
+}
+
+func TestSnapshots(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		g, away := first.node.groups[0], c.others(first.node)[0]
+		away.kill()
+		const keys = 40
+		value := strings.Repeat("v", testSegment)
+		for i := range keys {
+			must(t, set(first.Store, fmt.Sprint(i), value))
+			time.Sleep(DefaultTimeout / 4)
+		}
+		if files, _ := filepath.Glob(filepath.Join(g.dir, "log", "*.wal")); len(files) > keepAlways+checkpointAfter+2 {
+			t.Errorf("got %d files of the log, want about %d", len(files), keepAlways)
+		}
+		began, added := time.Now(), c.add(1).start()
+		away.start()
+		must(t, g.AddLearner(t.Context(), added.id))
+		if err := g.Promote(t.Context(), added.id); !errors.Is(err, ErrBehind) {
+			t.Errorf("Promote at once: got %v, want ErrBehind", err)
+		}
+		eventually(t, "both snapshots", func() bool {
+			must(t, set(first.Store, "meanwhile", value))
+			time.Sleep(DefaultTimeout / 10)
+			return away.groups[0].snapshots.Load() > 0 && g.Promote(t.Context(), added.id) == nil
+		})
+		if took, least := time.Since(began), 2*keys*testSegment*time.Second/testRate; took < least {
+			t.Errorf("got the snapshots in %v of fake time, want %v at least", took, least)
+		}
+		for _, n := range []*testNode{away, added} {
+			s := c.moveTo(n)
+			for i := range keys {
+				wantValue(t, s, fmt.Sprint(i), value)
+			}
+			if got := n.groups[0].snapshots.Load(); got != 1 {
+				t.Errorf("%s: got %d snapshots, want 1", n.name, got)
+			}
+		}
+		must(t, added.groups[0].Remove(t.Context(), first.node.id))
+		must(t, g.Destroy(t.Context()))
+		if left, _ := os.ReadDir(filepath.Dir(g.dir)); len(left) > 0 {
+			t.Errorf("after Destroy: got %v, want nothing", left)
+		}
+	})
+}
+
+func TestEmptyDiskDoesNotVote(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		behind, wiped := c.others(first.node)[0], c.others(first.node)[1]
+		behind.kill()
+		must(t, set(first.Store, "k", "1"))
+		first.node.kill()
+		wiped.kill()
+		must(t, os.RemoveAll(ShardDir(wiped.dir, 0)))
+		wiped.id = wiped.name + "/2"
+		wiped.start()
+		behind.start()
+		time.Sleep(10 * DefaultTimeout)
+		first.node.start()
+		wantValue(t, c.next(first), "k", "1")
+	})
+}

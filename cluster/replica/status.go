@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-mqtt/holdfast/broker/metric"
+)
+
+// Status describes a node's copy of a shard.
+type Status struct {
+	Shard     int
+	Role      string // leader, follower, learner, candidate or stopped
+	Leader    string // ID; "" if this node knows none
+	Serving   bool   // this node has a Tenure
+	Term      uint64 // Raft's, not the Tenure's
+	LastIndex uint64
+	Applied   uint64
+	Lag       uint64    // committed entries that this copy has not applied, as far as it knows
+	Refused   uint64    // batches that have failed because no majority had confirmed them
+	LastSync  time.Time // when entries were last forced onto the disk; zero if none were since the start
+	Trouble   string    // what is wrong with the disk or the clock; "" if nothing is
+	Members   []Member
+}
+
+// Member describes one of a shard's copies. Only the leader knows more than ID and Voter.
+type Member struct {
+	ID        string
+	Voter     bool
+	Reachable bool
+	CaughtUp  bool
+	Lag       uint64 // committed entries that it is not known to have
+	Trouble   string
+}
+
+// Status returns the present state. It does not block.
+func (g *Group) Status() Status {
+	m := g.member.Load()
+	state, t := m.State(), m.serving.Load()
+	s := Status{
+		Shard: g.shard, Role: strings.ToLower(state.String()), Leader: string(m.Leader()), Serving: t != nil && t.until.Load() != 0,
+		Term: m.CurrentTerm(), LastIndex: m.LastIndex(), Applied: m.machine.applied.Load(),
+		Refused: g.refused.Load(), Trouble: m.trouble().String(),
+	}
+	committed := max(m.CommitIndex(), m.committed.Load(), s.Applied)
+	s.Lag = committed - s.Applied
+	if at := m.entries.synced.Load(); at != 0 {
+		s.LastSync = time.Now().Add(time.Duration(at) - uptime())
+	}
+	if err := m.Err(); err != nil {
+		s.Role, s.Leader, s.Trouble = "stopped", "", err.Error()
+	} else if state == raft.Follower && !slices.Contains(m.voters(), m.id) {
+		s.Role = "learner"
+	}
+	for _, server := range m.members() {
+		about := Member{ID: string(server.ID), Voter: server.Suffrage == raft.Voter}
+		switch p := m.peers.get(server.ID, s.Term); {
+		case state != raft.Leader:
+		case server.ID == m.id:
+			about.Reachable, about.CaughtUp, about.Trouble = true, true, s.Trouble
+		default:
+			about.Reachable, about.CaughtUp, about.Trouble = recent(p.asked, m.cfg.Timeout), m.caughtUp(p), p.trouble.String()
+			about.Lag = committed - min(p.match, committed)
+		}
+		s.Members = append(s.Members, about)
+	}
+	return s
+}
+
+// Measure implements metric.Source.
+func (h *Host) Measure(set *metric.Set) {
+	leader := set.Gauge("shard_leader", "1 if this node serves the shard, 0 if it only has a copy.", "shard")
+	led := set.Gauge("shard_has_leader", "1 if this node's copy knows a leader of the shard.", "shard")
+	troubled := set.Gauge("shard_trouble", "1 if this node's copy has trouble with its disk or the clock.", "shard")
+	lag := set.Gauge("shard_lag_entries", "Committed entries of the log that this copy lacks. On the leader: that the slowest copy lacks.", "shard")
+	synced := set.Gauge("shard_last_sync_timestamp_seconds", "When this node last forced entries of the shard onto its disk.", "shard")
+	refused := set.Counter("shard_refused_total", "Batches of writes that failed because no majority had confirmed them.", "shard")
+	tenures := set.Counter("shard_leaderships_total", "How often this node has begun to serve the shard.", "shard")
+	snapshots := set.Counter("shard_snapshots_total", "Whole copies of the shard that this node has received.", "shard")
+	set.Counter("shard_malformed_total", "Malformed replication messages from other nodes.").Count(h.malformed.Load())
+	one := map[bool]float64{true: 1}
+	for _, g := range h.all() {
+		s, n := g.Status(), strconv.Itoa(g.shard)
+		for _, m := range s.Members {
+			s.Lag = max(s.Lag, m.Lag)
+		}
+		leader.Add(one[s.Serving], n)
+		led.Add(one[s.Leader != ""], n)
+		troubled.Add(one[s.Trouble != ""], n)
+		lag.Count(s.Lag, n)
+		synced.Add(float64(max(s.LastSync.UnixMilli(), 0))/1000, n)
+		refused.Count(s.Refused, n)
+		tenures.Count(g.tenures.Load(), n)
+		snapshots.Count(g.snapshots.Load(), n)
+	}
+}
