@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/eclipse/paho.golang/packets"
+	mqtt "github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 	"github.com/holdfast-mqtt/holdfast/cmd/holdfast/mqttclient"
 	"github.com/spf13/pflag"
 )
@@ -100,7 +100,7 @@ func (f propertyFlag) add(words []string) error {
 		f[packet] = new(mqttclient.Properties)
 	}
 	if name == userProperty {
-		f[packet].User = append(f[packet].User, packets.User{Key: words[2], Value: words[3]})
+		f[packet].User = append(f[packet].User, mqtt.UserProperty{Key: words[2], Value: words[3]})
 		return nil
 	}
 	if err := p.set(f[packet], words[2]); err != nil {

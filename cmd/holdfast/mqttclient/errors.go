@@ -10,10 +10,14 @@ import (
 	"net"
 	"os"
 	"syscall"
+
+	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
+	"github.com/holdfast-mqtt/holdfast/client/conn"
+	"github.com/holdfast-mqtt/holdfast/client/wire"
 )
 
 // ErrConnectionLost means that the Network Connection has ended and the server has given no reason.
-var ErrConnectionLost = errors.New("connection lost")
+var ErrConnectionLost = conn.ErrLost
 
 // RefusedError says that the server has refused a connection, a message or a subscription, or has
 // sent DISCONNECT.
@@ -88,6 +92,29 @@ var reasonCodes = map[byte]string{
 	0xA2: "wildcard subscriptions not supported",
 }
 
+// explainRefusal returns a *RefusedError if err is a refusal by the server, and else err.
+func explainRefusal(o Options, err error) error {
+	r, ok := errors.AsType[*wire.RefusedError](err)
+	if !ok {
+		return err
+	}
+	e := &RefusedError{Op: opMessage, Code: byte(r.Code), V5: o.Version == V5, Reason: r.Reason}
+	switch r.Packet {
+	case packet.TypeConnAck:
+		e.Op = opConnection
+		if !e.V5 {
+			e.Code, _ = r.Code.V3ReturnCode()
+		}
+	case packet.TypeDisconnect:
+		e.Op = opDisconnected
+	case packet.TypeSubAck:
+		e.Op = fmt.Sprintf("subscription to %q", r.TopicFilter)
+	case packet.TypeUnsubAck:
+		e.Op = fmt.Sprintf("end of the subscription to %q", r.TopicFilter)
+	}
+	return e
+}
+
 // explainDial adds to err why there is no Network Connection, and what to try.
 func explainDial(o Options, err error) error {
 	_, noName := errors.AsType[*net.DNSError](err)
@@ -133,5 +160,5 @@ func explainConnect(o Options, err error) error {
 
 func isTimeout(err error) bool {
 	ne, ok := errors.AsType[net.Error](err)
-	return errors.Is(err, context.DeadlineExceeded) || ok && ne.Timeout()
+	return errors.Is(err, conn.ErrSilent) || errors.Is(err, context.DeadlineExceeded) || ok && ne.Timeout()
 }

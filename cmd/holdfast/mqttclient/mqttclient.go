@@ -1,6 +1,6 @@
-// Package mqttclient is the MQTT client of `holdfast pub` and `holdfast sub`. It puts one small
-// interface over Eclipse Paho's two Go clients: paho.mqtt.golang for MQTT 3.1 and 3.1.1, and
-// paho.golang for MQTT 5. It makes one Network Connection and does not reconnect.
+// Package mqttclient fits package client/conn to `holdfast pub` and `holdfast sub`: options as their
+// flags have them, a trace of packets, and errors that name the flag to change. It makes one Network
+// Connection and does not reconnect.
 package mqttclient
 
 import (
@@ -8,8 +8,6 @@ import (
 	"crypto/tls"
 	"net"
 	"time"
-
-	"github.com/eclipse/paho.golang/packets"
 )
 
 // Version is an MQTT protocol version. Its number is the Protocol Level in CONNECT.
@@ -47,18 +45,14 @@ type Message struct {
 	Properties *Properties // MQTT 5 only; nil means none
 }
 
-// Properties holds the properties of any MQTT 5 packet. Each packet is sent with those that it can
-// have.
-type Properties = packets.Properties
-
 // Options says how to connect and what to do with messages that arrive.
 type Options struct {
 	Network, Address   string  // for net.Dial: "tcp" and HOST:PORT, or "unix" and a path
 	Version            Version // of MQTT
 	ClientID           string  // MQTT 3.1 needs 1 to 23 characters
 	Username, Password string
-	HasUsername        bool          // send Username, even an empty one
-	HasPassword        bool          // send Password, even an empty one
+	HasUsername        bool          // send Username, in MQTT 5 even an empty one
+	HasPassword        bool          // send Password, in MQTT 5 even an empty one
 	CleanStart         bool          // Clean Session in MQTT 3
 	SessionExpiry      time.Duration // MQTT 5 only, whole seconds; 0 ends the Session with the connection
 	KeepAlive          time.Duration // whole seconds; 0 means none
@@ -123,11 +117,5 @@ func Dial(ctx context.Context, o Options) (Client, error) {
 	if o.Trace != nil {
 		conn = newTracer(conn, o.Trace)
 	}
-	if o.Version == V5 {
-		return connect5(ctx, o, conn)
-	}
-	return connect3(ctx, o, conn)
+	return connect(ctx, o, conn)
 }
-
-// seconds returns d in seconds for a field of two bytes.
-func seconds(d time.Duration) uint16 { return uint16(min(d/time.Second, 65535)) }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
+	"github.com/holdfast-mqtt/holdfast/internal/memnet"
 	mochi "github.com/mochi-mqtt/server/v2"
 	"github.com/mochi-mqtt/server/v2/listeners"
 	mochipackets "github.com/mochi-mqtt/server/v2/packets"
@@ -254,7 +255,7 @@ func TestLastMessageIsAcknowledged(t *testing.T) {
 		connack, publish, end string // end: PUBACK 1, DISCONNECT
 	}{
 		{V311, "\x20\x02\x00\x00", "\x32\x06\x00\x01a\x00\x01x\x32\x06\x00\x01a\x00\x02y", "\x40\x02\x00\x01\xe0\x00"},
-		{V5, "\x20\x03\x00\x00\x00", "\x32\x07\x00\x01a\x00\x01\x00x\x32\x07\x00\x01a\x00\x02\x00y", "\x40\x04\x00\x01\x00\x00\xe0"},
+		{V5, "\x20\x03\x00\x00\x00", "\x32\x07\x00\x01a\x00\x01\x00x\x32\x07\x00\x01a\x00\x02\x00y", "\x40\x02\x00\x01\xe0\x00"},
 	} {
 		got := make(chan string, 1)
 		addr := startTCP(t, func(c net.Conn) {
@@ -325,35 +326,30 @@ func TestMessagesWhileLeaving(t *testing.T) {
 		acknowledged, unwanted string // PUBACK 1 and 2
 	}{
 		{V311, "\x20\x02\x00\x00", "\x32\x06\x00\x01a\x00\x01x\x32\x06\x00\x01a\x00\x02y", "\x40\x02\x00\x01", "\x40\x02\x00\x02"},
-		{V5, "\x20\x03\x00\x00\x00", "\x32\x07\x00\x01a\x00\x01\x00x\x32\x07\x00\x01a\x00\x02\x00y", "\x40\x04\x00\x01", "\x40\x04\x00\x02"},
+		{V5, "\x20\x03\x00\x00\x00", "\x32\x07\x00\x01a\x00\x01\x00x\x32\x07\x00\x01a\x00\x02\x00y", "\x40\x02\x00\x01", "\x40\x02\x00\x02"},
 	} {
-		got := make(chan string, 1)
-		addr := startTCP(t, func(c net.Conn) {
-			_, _ = c.Read(make([]byte, 256))
-			_, _ = io.WriteString(c, tt.connack+tt.publish)
-			rest, _ := io.ReadAll(c)
-			got <- string(rest)
-		})
+		var sent string
 		seen := 0
-		arrived, leaving := make(chan struct{}), make(chan struct{})
-		c := dial(t, Options{Network: "tcp", Address: addr, Version: tt.version, ClientID: "x", OnMessage: func(Message) bool {
-			if seen++; seen == 1 {
-				close(arrived)
+		synctest.Test(t, func(t *testing.T) {
+			conn, server := memnet.Pipe()
+			_, _ = io.WriteString(server, tt.connack+tt.publish)
+			leaving := make(chan struct{})
+			c, err := connect(t.Context(), Options{Version: tt.version, ClientID: "x", OnMessage: func(Message) bool {
+				seen++
 				<-leaving
+				return false
+			}}, conn)
+			if err != nil {
+				t.Fatal(err)
 			}
-			return false
-		}})
-		<-arrived
-		var g *gate
-		switch c := c.(type) {
-		case *client3:
-			g = c.gate
-		case *client5:
-			g = c.session.gate
-		}
-		go func() { <-g.shut; close(leaving) }()
-		c.Close()
-		sent := <-got
+			synctest.Wait()
+			go c.Close()
+			synctest.Wait()
+			close(leaving)
+			rest, _ := io.ReadAll(server)
+			sent = string(rest)
+			_ = server.Close()
+		})
 		if seen != 1 || !strings.Contains(sent, tt.acknowledged) || strings.Contains(sent, tt.unwanted) {
 			t.Errorf("version %v: got %d messages and %x sent, want the first one alone, acknowledged", tt.version, seen, sent)
 		}
@@ -371,7 +367,7 @@ func TestDisconnectAnswersPublish(t *testing.T) {
 			_, _ = packets.ReadPacket(server)             // PUBLISH
 			_, _ = server.Write([]byte{0xE0, 2, 0x87, 0}) // DISCONNECT
 		}()
-		c, err := connect5(t.Context(), Options{Version: V5, ClientID: "c", CleanStart: true}, conn)
+		c, err := connect(t.Context(), Options{Version: V5, ClientID: "c", CleanStart: true}, conn)
 		if err != nil {
 			t.Fatal(err)
 		}

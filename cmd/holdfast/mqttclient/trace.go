@@ -15,7 +15,7 @@ var packetNames = [16]string{
 type tracer struct {
 	net.Conn
 	in  framer // owned by the only reader
-	out framer // owned by the current writer: both Paho clients write one packet at a time
+	out framer // owned by the only writer
 }
 
 func newTracer(conn net.Conn, trace func(string)) *tracer {
