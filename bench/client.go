@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
+	"github.com/holdfast-mqtt/holdfast/client/wire"
 )
 
 // role is what a client does once it is connected. Its methods are called on the client's loop.
@@ -53,6 +54,7 @@ type client struct {
 
 	// owned by the loop
 	conn   *netloop.Conn
+	reader wire.Reader
 	stage  stage
 	dialed int64 // clock when it dialed
 	quiet  bool  // its end is not an error
@@ -78,6 +80,7 @@ func (c *client) OnOpen(conn *netloop.Conn) {
 	if c.lasting() {
 		con.HasSessionExpiry, con.SessionExpiry = true, 3600
 	}
+	c.reader = wire.NewReader(con)
 	conn.Write(c.meter.loop, packet.AppendConnect(nil, con))
 	c.setPing()
 }
@@ -145,21 +148,10 @@ func (c *client) OnData(conn *netloop.Conn, data []byte) int {
 	m := c.meter
 	m.now = 0
 	m.acks = m.acks[:0]
-	n := 0
-	for c.stage != ended {
-		f, size, err := packet.ReadFrame(data[n:], packet.MaxPacketSize)
-		if err != nil {
-			conn.Close(err)
-			return n
-		}
-		if size == 0 {
-			break
-		}
-		n += size
-		if err := c.packet(f); err != nil {
-			conn.Close(err)
-			return n
-		}
+	n, err := c.reader.Feed(data, c)
+	if err != nil {
+		conn.Close(explain(err))
+		return n
 	}
 	if len(m.acks) > 0 {
 		conn.Write(m.loop, m.acks)
@@ -171,38 +163,39 @@ func (c *client) OnData(conn *netloop.Conn, data []byte) int {
 	return n
 }
 
-// packet handles one packet.
-func (c *client) packet(f packet.Frame) error {
+// explain puts a refusal by the broker into the words of this package.
+func explain(err error) error {
+	r, ok := errors.AsType[*wire.RefusedError](err)
 	switch {
-	case f.Type == packet.TypePublish && c.stage >= subscribing && c.filter != "":
-		return c.publish(f)
-	case f.Type == packet.TypePubAck && c.stage == ready && c.role != nil:
-		a, err := packet.DecodeAck(f, c.fleet.opts.Version)
-		if err != nil {
-			return err
-		}
-		return c.role.ack(a.PacketID, a.Reason)
-	case f.Type == packet.TypeConnAck && c.stage == connecting:
-		return c.connAck(f)
-	case f.Type == packet.TypeSubAck && c.stage == subscribing:
-		return c.subAck(f)
-	case f.Type == packet.TypePingResp && c.stage >= subscribing && len(f.Body) == 0:
-		if s, ok := c.role.(*sleeper); ok {
-			s.pong()
-		}
-		return nil
-	case f.Type == packet.TypeDisconnect:
-		d, err := packet.DecodeDisconnectFromServer(f, c.fleet.opts.Version)
-		if err != nil {
-			return err
-		}
-		return fmt.Errorf("broker sent DISCONNECT: %s", d.Reason)
+	case !ok:
+		return err
+	case r.Packet == packet.TypeConnAck:
+		return fmt.Errorf("%w CONNECT: %s", ErrRefused, r.Code)
 	}
-	return fmt.Errorf("%w: %s", ErrUnexpected, f.Type)
+	return fmt.Errorf("broker sent DISCONNECT: %s", r.Code)
 }
 
-// publish handles an Application Message and prepares its PUBACK.
-func (c *client) publish(f packet.Frame) error {
+// OnAck passes a PUBACK to the role.
+func (c *client) OnAck(t packet.Type, a packet.Ack) error {
+	if t != packet.TypePubAck || c.stage != ready || c.role == nil {
+		return wire.Unexpected(t)
+	}
+	return c.role.ack(a.PacketID, a.Reason)
+}
+
+// OnPingResp tells a sleeper that the broker has read all that it sent.
+func (c *client) OnPingResp() error {
+	if s, ok := c.role.(*sleeper); ok {
+		s.pong()
+	}
+	return nil
+}
+
+// OnPublish handles an Application Message and prepares its PUBACK.
+func (c *client) OnPublish(f packet.Frame) error {
+	if c.filter == "" {
+		return wire.Unexpected(f.Type)
+	}
 	d, ok := cutPublish(f, c.fleet.opts.Version)
 	switch {
 	case !ok:
@@ -224,14 +217,9 @@ func (c *client) publish(f packet.Frame) error {
 	return c.role.message(readMark(d.payload))
 }
 
-func (c *client) connAck(f packet.Frame) error {
-	a, err := packet.DecodeConnAck(f, c.fleet.opts.Version)
-	switch {
-	case err != nil:
-		return err
-	case a.Reason.Failed():
-		return fmt.Errorf("%w CONNECT: %s", ErrRefused, a.Reason)
-	case a.HasMaximumQoS && a.MaximumQoS < c.fleet.opts.QoS:
+// OnConnAck subscribes, if the client has to.
+func (c *client) OnConnAck(a *packet.ConnAck) error {
+	if a.HasMaximumQoS && a.MaximumQoS < c.fleet.opts.QoS {
 		return fmt.Errorf("%w QoS %d: its maximum is %d", ErrRefused, c.fleet.opts.QoS, a.MaximumQoS)
 	}
 	if p, ok := c.role.(*publisher); ok && a.ReceiveMaximum > 0 {
@@ -254,11 +242,11 @@ func (c *client) connAck(f packet.Frame) error {
 	return nil
 }
 
-func (c *client) subAck(f packet.Frame) error {
-	a, err := packet.DecodeSubAck(f, c.fleet.opts.Version)
+// OnSubAck completes the handshake.
+func (c *client) OnSubAck(t packet.Type, a *packet.SubAck) error {
 	switch {
-	case err != nil:
-		return err
+	case t != packet.TypeSubAck || c.stage != subscribing:
+		return wire.Unexpected(t)
 	case a.PacketID != subscribeID || len(a.Reasons) != 1:
 		return fmt.Errorf("%w: SUBACK for another SUBSCRIBE", ErrUnexpected)
 	case a.Reasons[0] != packet.ReasonCode(c.fleet.opts.QoS):

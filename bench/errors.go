@@ -3,6 +3,8 @@ package bench
 import (
 	"errors"
 	"fmt"
+
+	"github.com/holdfast-mqtt/holdfast/client/wire"
 )
 
 // Errors that Run may wrap.
@@ -10,7 +12,7 @@ var (
 	// ErrRefused means that the broker answered CONNECT or SUBSCRIBE with a failure.
 	ErrRefused = errors.New("broker refused")
 	// ErrUnexpected means that the broker sent a packet that is not allowed at that point.
-	ErrUnexpected = errors.New("unexpected packet")
+	ErrUnexpected = wire.ErrUnexpected
 	// ErrConnectionLost means that a Network Connection ended during the run.
 	ErrConnectionLost = errors.New("connection lost")
 	// ErrSessionLost means that the broker lost a Session that it should have kept.
