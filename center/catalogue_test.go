@@ -120,12 +120,15 @@ var provocations = map[int]struct {
 	40406: {nil, "POST /v1/webhooks/none/replay", ""},
 	40407: {func(n *smallNode) { n.SetPush(nil) }, pushToA + `"payload":"x"}`, ""},
 	40408: {nil, `POST /v1/clients/a/rpc {"payload":"x"}`, ""},
+	40420: {nil, "GET /v1/cluster", ""},
+	40421: {inCluster, "DELETE /v1/cluster/nodes/nobody", ""},
 	40501: {nil, "GET /v1/push", ""},
 	40901: {func(n *smallNode) { time.AfterFunc(time.Second, func() { n.do(fetchA) }) }, fetchA + "?wait=5s", ""},
 	40902: {requests(pushToA + `"payload":"x","idempotency_key":"k"}`), pushToA + `"payload":"y","idempotency_key":"k"}`, "idempotency_key"},
 	40903: {func(n *smallNode) {
 		_, _, _ = pull.New(n.broker).Fetch(n.t.Context(), &pull.Request{App: "default", ClientID: "a", Owner: "other", Limit: 1})
 	}, fetchA, ""},
+	40920: {inCluster, "DELETE /v1/cluster/nodes/needed", ""},
 	41301: {nil, pushToA + `"payload":"` + strings.Repeat("x", 2000) + `"}`, "payload"},
 	42901: {requests(pushToA + `"payload":"x"}`), pushToA + `"payload":"y"}`, ""},
 	42902: {func(n *smallNode) {
@@ -143,6 +146,7 @@ var provocations = map[int]struct {
 	50301: {func(n *smallNode) { n.SetState(Starting) }, fetchA, ""},
 	50302: {func(n *smallNode) { n.SetState(Draining) }, fetchA, ""},
 	50303: {func(n *smallNode) { n.SetLoad(swamped{}) }, "GET /readyz", ""},
+	50320: {inCluster, "DELETE /v1/cluster/nodes/cut", ""},
 	50401: {requests(fetchA + "?subscribe=rpc/a/request/%2B"), `POST /v1/clients/a/rpc {"payload":"x"}`, ""},
 }
 

@@ -16,6 +16,7 @@
 //	GET  /v1/jobs           lists pushes that go out over time; /v1/jobs/ID is one of them
 //	GET  /v1/webhooks       lists webhooks; …/NAME/dead-letters has what they could not post, POST …/replay posts it
 //	GET  /v1/keys           lists the keys; POST makes one, DELETE /v1/keys/ID revokes one
+//	GET  /v1/cluster        lists nodes and shards; DELETE …/nodes/NAME removes a node
 //	GET  /v1/log-level      a LogLevel as JSON; PUT changes the level
 //	GET  /v1/store/stats    a StoreReport as JSON; with ?usage=true it counts everything stored
 //	POST /v1/store/check    a CheckLine of JSON for each event, the last one with the result
@@ -101,6 +102,7 @@ type Server struct {
 
 	stores   storeAPI
 	traces   traces
+	cluster  atomic.Pointer[clusterMember]
 	clients  atomic.Pointer[Clients]
 	pushes   atomic.Pointer[push.Service]
 	keys     atomic.Pointer[apikey.Keys]
@@ -199,6 +201,7 @@ func (s *Server) routes(c Config) http.Handler {
 	s.hookRoutes(mux)
 	s.rpcRoutes(mux)
 	s.keyRoutes(mux)
+	s.clusterRoutes(mux)
 	s.logRoutes(mux, c.LogControl)
 	documentRoutes(mux)
 	console := web.New(mux)

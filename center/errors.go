@@ -35,10 +35,13 @@ var (
 	errNoMessage    = Error{40406, http.StatusNotFound, "there is no such message or group", errorLink, ""}
 	errNoPush       = Error{40407, http.StatusNotFound, "the Store of this node can't keep receipts, so nothing can be pushed", errorLink, ""}
 	errDeaf         = Error{40408, http.StatusNotFound, "the device does not subscribe to requests", errorLink, ""}
+	errNoCluster    = Error{40420, http.StatusNotFound, "this node is not part of a cluster: it runs without --cluster", errorLink, ""}
+	errNoNode       = Error{40421, http.StatusNotFound, "the cluster has no such node", errorLink, ""}
 	errMethod       = Error{40501, http.StatusMethodNotAllowed, "method not allowed on this path", errorLink, ""}
 	errBusy         = Error{40901, http.StatusConflict, "the same is being done for another caller", errorLink, ""}
 	errConflict     = Error{40902, http.StatusConflict, "the request contradicts an earlier one", errorLink, ""}
 	errOccupied     = Error{40903, http.StatusConflict, "the Client Identifier belongs to a device", errorLink, ""}
+	errNodeNeeded   = Error{40920, http.StatusConflict, "the cluster needs this node", errorLink, ""}
 	errTooLarge     = Error{41301, http.StatusRequestEntityTooLarge, "the request is too large", errorLink, ""}
 	errFull         = Error{42901, http.StatusTooManyRequests, "there is no room for the message", errorLink, ""}
 	errFetches      = Error{42902, http.StatusTooManyRequests, "too many requests are waiting for messages", errorLink, ""}
@@ -48,13 +51,14 @@ var (
 	errStarting     = Error{50301, http.StatusServiceUnavailable, "starting: listeners are not up yet", errorLink, ""}
 	errDraining     = Error{50302, http.StatusServiceUnavailable, "draining: the process is about to end", errorLink, ""}
 	errOverload     = Error{50303, http.StatusServiceUnavailable, "overloaded: new clients had better go elsewhere", errorLink, ""}
+	errNoMajority   = Error{50320, http.StatusServiceUnavailable, "the cluster has no coordinator", errorLink, ""}
 	errNoAnswer     = Error{50401, http.StatusGatewayTimeout, "the device has not answered in time", errorLink, ""}
 )
 
 // catalogue lists every Error that this package sends.
 var catalogue = []Error{
 	errParameter, errMalformed, errUnknownField, errMissingField, errWrongField, errNoKey, errForeign, errRejected, errWrongKey, errNotFound, errNoStore, errNotConnected,
-	errNoApp, errNoSession, errNoMessage, errNoPush, errDeaf, errMethod, errBusy, errConflict, errOccupied, errTooLarge, errFull, errFetches, errKeyBusy, errTraces, errStore, errStarting, errDraining, errOverload, errNoAnswer,
+	errNoApp, errNoSession, errNoMessage, errNoPush, errDeaf, errNoCluster, errNoNode, errMethod, errBusy, errConflict, errOccupied, errNodeNeeded, errTooLarge, errFull, errFetches, errKeyBusy, errTraces, errStore, errStarting, errDraining, errOverload, errNoMajority, errNoAnswer,
 }
 
 func writeError(w http.ResponseWriter, e Error) { writeJSON(w, e.Status, e) }

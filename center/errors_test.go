@@ -29,10 +29,13 @@ var explanations = map[int]struct{ meaning, remedy string }{
 	40406: {"there is no message with this ID, its receipt is no longer kept, or the group has no devices", "check the ID, and the App"},
 	40407: {"the node was started by a program that brought its own Store, which is no `broker.ValueStore`", "use another Store"},
 	40408: {"the device does not subscribe to its [requests](../push.md#ask-a-device)", "have it subscribe, or check the Client Identifier and the App"},
+	40420: {"the node runs without `--cluster`", "ask a node of a [cluster](../cluster.md)"},
+	40421: {"the cluster has no node of this name", "`holdfast nodes` lists them"},
 	40501: {"the path exists, but not with this method", "use a method that the header `Allow` names"},
 	40901: {"the node is doing the same for another caller", "wait until that has finished"},
 	40902: {"the idempotency key was used for a different request, or the message can no longer be withdrawn", "use a key for one request only"},
 	40903: {"the Client Identifier belongs to a device, which gets its messages itself", "choose a Client Identifier for the program that no device has"},
+	40920: {"without this node, fewer than three would stay", "add another node first, or use `force`"},
 	41301: {"the message, a list or the body is too large. The message of the error says what is allowed", "send less at once"},
 	42901: {"the device's mailbox is full, or the node has no room", "try again later. A device that never comes back keeps its mailbox full: give messages a `ttl`"},
 	42902: {"64 requests are waiting for messages of clients", "wait for less than a minute, or fetch the messages of several topics with one request"},
@@ -42,6 +45,7 @@ var explanations = map[int]struct{ meaning, remedy string }{
 	50301: {"the node is starting: it is still reading what is stored, or its listeners are not open yet", "ask again"},
 	50302: {"the process is about to end", "use another node"},
 	50303: {"the node has too much to do. The message names the cause", "use another node. See [overload](../operations.md#overload)"},
+	50320: {"this node reaches no majority of the cluster", "`holdfast nodes` shows who is down"},
 	50401: {"the device has got the request and not answered in time, or it is away", "try again later, or push a message, which waits for the device"},
 }
 

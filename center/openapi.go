@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/center/openapi"
 	"github.com/holdfast-mqtt/holdfast/center/push"
 	"github.com/holdfast-mqtt/holdfast/center/webhook"
+	"github.com/holdfast-mqtt/holdfast/cluster/overview"
 )
 
 // documentRoutes adds the description of the API. It is the same for all nodes and says nothing about
@@ -260,6 +261,20 @@ var routeTable = []openapi.Route{
 		Method: "DELETE", Path: "/v1/keys/{id}", Doc: "Revokes a key.",
 		Scopes: []string{"admin"}, AllApps: true, Params: []openapi.Param{aKey},
 		Answer: revoked{}, Errors: problems(errNoMessage, errNoPush, errConflict, errStore),
+	},
+	{
+		Method: "GET", Path: "/v1/cluster", Doc: "Lists the nodes and shards of the cluster, and says what is wrong.",
+		Scopes: []string{"read"}, AllApps: true,
+		Answer: overview.Cluster{}, Errors: problems(errParameter, errNoCluster),
+	},
+	{
+		Method: "DELETE", Path: "/v1/cluster/nodes/{name}", Doc: "Moves a node's shards to the others, and then removes it from the cluster.",
+		Scopes: []string{"admin"}, AllApps: true,
+		Params: []openapi.Param{
+			{Name: "name", Doc: "Name of the node.", Example: "n4"},
+			{Name: "force", Doc: "Also if fewer than three nodes stay. The data of a node that is down is given up at once.", Schema: openapi.Schema{Type: "boolean"}},
+		},
+		Answer: leaving{}, Errors: problems(errParameter, errNoCluster, errNoNode, errNodeNeeded, errNoMajority),
 	},
 	{
 		Method: "GET", Path: "/v1/log-level", Doc: "Says which messages the log gets.",

@@ -237,6 +237,7 @@ func newWholeNode(t *testing.T) http.Handler {
 	s.SetPull(pull.New(b))
 	s.SetClients(b)
 	s.SetKeys(keys)
+	s.SetCluster(fakeCluster{})
 	s.SetStore(&fakeStore{stats: StoreStats{CommitLatency: []LatencyBucket{}}})
 	s.SetState(Ready)
 	t.Cleanup(func() {

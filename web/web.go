@@ -40,7 +40,7 @@ type console struct {
 // request, since the API's protection depends on them.
 func New(api http.Handler) http.Handler {
 	c := &console{api: api, pages: make(map[string]*template.Template)}
-	for _, name := range []string{"overview", "clients", "client", "trace", "push", "message", "jobs", "login", "error"} {
+	for _, name := range []string{"overview", "clients", "client", "trace", "push", "message", "jobs", "cluster", "login", "error"} {
 		c.pages[name] = template.Must(template.New("layout.html").Funcs(functions).ParseFS(files, "pages/layout.html", "pages/"+name+".html"))
 	}
 	mux := http.NewServeMux()
@@ -55,6 +55,7 @@ func New(api http.Handler) http.Handler {
 	mux.HandleFunc("POST /console/withdraw", c.withdraw)
 	mux.HandleFunc("GET /console/jobs", c.jobs)
 	mux.HandleFunc("POST /console/job", c.changeJob)
+	mux.HandleFunc("GET /console/cluster", c.cluster)
 	mux.HandleFunc("GET /console/login", c.loginForm)
 	mux.HandleFunc("POST /console/login", c.login)
 	mux.HandleFunc("POST /console/logout", c.logout)

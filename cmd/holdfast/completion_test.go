@@ -19,7 +19,7 @@ func TestPagesAreComplete(t *testing.T) {
 		}
 	}
 	for _, p := range all {
-		if p.flags == nil && len(p.subs(all)) < 2 {
+		if p.flags == nil && len(p.subs(all)) == 0 {
 			t.Errorf("%s: got subcommands %q, want some", p.name, p.subs(all))
 		}
 	}

@@ -26,6 +26,8 @@ func commands() []command {
 		{"bench", "measure this or any other MQTT broker", runBench},
 		{"store", "look after the data directory: stats, check, backup, restore", runStore},
 		{"clients", "list the clients of a running node, and what they were refused", runClients},
+		{"nodes", "list the nodes of a cluster, or remove one", runNodes},
+		{"cluster", "make certificates for the nodes of a cluster", runCluster},
 		{"health", "ask whether a running node accepts clients, as container health checks do", runHealth},
 		{"push", "send a message to a device, a group or everybody, and follow it", runPush},
 		{"jobs", "list, watch, pause and cancel pushes that go out over time", runJobs},
@@ -110,5 +112,8 @@ func runSubcommand(ctx context.Context, args []string, stdio Stdio, command, usa
 		names = append(names, s.name)
 	}
 	last := len(names) - 1
+	if last == 0 {
+		return usageError(stdio, command, fmt.Errorf("%q is not %s", args[0], names[0]))
+	}
 	return usageError(stdio, command, fmt.Errorf("%q is neither %s nor %s", args[0], strings.Join(names[:last], ", "), names[last]))
 }
