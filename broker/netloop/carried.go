@@ -101,7 +101,9 @@ func (c *Conn) concludeCarried() {
 	switch k := c.nc.carriage; {
 	case c.due():
 	case k.end != nil && !errors.Is(k.end, ErrPeerGone):
-		c.finish(k.end)
+		if c.held() || !c.keptOpen() {
+			c.finish(k.end)
+		}
 	case c.ended, c.held():
 	case k.end == nil:
 		k.Ready()
@@ -147,11 +149,13 @@ func (c *Conn) releaseCarried() {
 }
 
 // Relay sends output that a Carrier has taken at another engine, and returns how many bytes of b it has
-// used. After PacketFrames, which both ends must agree on, it takes only whole packets.
+// used. After PacketFrames, which both ends must agree on, it takes only whole packets. From the first call
+// on, an error of the socket ends the connection without OnPeerEnd.
 func (c *Conn) Relay(b []byte) (consumed int) {
 	if _, ok := c.BeginControl(0); !ok {
 		return len(b)
 	}
+	c.state |= outRelays
 	consumed = len(b)
 	if c.packets() { // a Pong must not get into the middle of a frame
 		consumed = wholeFrames(b)
@@ -160,6 +164,13 @@ func (c *Conn) Relay(b []byte) (consumed int) {
 	c.out.addCopy(b[:consumed])
 	c.unlockDirty(c.loop, before)
 	return consumed
+}
+
+// relays reports whether another engine has the real handler, which must learn the errors of the socket.
+func (c *Conn) relays() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state&outRelays != 0
 }
 
 // wholeFrames returns the size of the complete, unmasked WebSocket frames with which b begins.

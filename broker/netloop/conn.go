@@ -61,6 +61,7 @@ const (
 	outRelease                       // whoever is writing must close the descriptor
 	outLagging                       // more than lagging bytes have been waiting since Laggards last looked
 	outFenced                        // the handler is Fenced, and no longer changes
+	outRelays                        // Relay has been called
 )
 
 func connOfTimer(t *timer) *Conn { return (*Conn)(unsafe.Pointer(t)) }
@@ -198,14 +199,14 @@ func (c *Conn) inputAgain() {
 // lastInput is called when the peer's stream has ended. It passes on the remaining input, and
 // reports whether the connection may be closed now. It may not while the handler holds the
 // connection with input left over, nor during a TLS handshake, since what the peer has sent may
-// complete it.
-func (c *Conn) lastInput() bool {
+// complete it. broken means that the socket has failed.
+func (c *Conn) lastInput(broken bool) bool {
 	if c.filtered && c.wire.hs != nil && !c.ended {
 		c.wire.hs.last()
 		return false
 	}
 	c.inputAgain()
-	return !c.again && !c.held() && !c.keptOpen()
+	return !c.again && !c.held() && (broken && c.relays() || !c.keptOpen())
 }
 
 // keptOpen pauses the connection if its handler wants to delay the end of the peer's stream.

@@ -37,7 +37,7 @@ func (c *Conn) onReadable() {
 			c.throttleIfFlooded()
 		}
 	case errno == unix.EAGAIN || errno == unix.EINTR:
-	case !c.lastInput(): // epoll reports the end again
+	case !c.lastInput(errno != 0): // epoll reports the end again
 	case errno == 0:
 		c.gone(ErrPeerGone)
 	default:

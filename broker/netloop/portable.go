@@ -140,7 +140,7 @@ func (c *Conn) turn(data []byte, err error) bool {
 			c.throttleIfFlooded()
 		}
 	}
-	if err != nil && c.lastInput() {
+	if err != nil && c.lastInput(!errors.Is(err, io.EOF)) {
 		c.gonePortable(err)
 	}
 	l.endTurn()

@@ -56,8 +56,7 @@ func (v *visit) passOn(l *link, n int, term uint64) {
 }
 
 func (r *relay) OnOpen(nc *netloop.Conn) {
-	d := r.link.lane.door
-	d.stats.relayed.Add(1)
+	r.link.lane.door.stats.relayed.Add(1)
 	nc.SetTimer(answerTimeout)
 }
 

@@ -1,6 +1,7 @@
 package door
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -42,55 +43,103 @@ func (l *link) serve(c net.Conn) {
 	var both sync.WaitGroup
 	both.Go(func() { fail(l.write(ctx, c)) })
 	both.Go(func() {
-		fail(l.read(c))
-		l.lane.loop.PostFunc(func() { l.ended(context.Cause(ctx)) })
+		in := &inbox{link: l, fail: fail, emptied: make(chan struct{}, 1)}
+		fail(l.read(ctx, c, in))
+		in.put(nil, context.Cause(ctx))
 	})
 	<-ctx.Done()
 	c.Close()
 	both.Wait()
 }
 
-// inbox holds what was read from a link. The reader lends it to the loop, and waits for done.
+// inbox holds bytes on their way from the reader to the loop. The reader does not wait for each turn, since
+// TLS gives it only one record at a time.
 type inbox struct {
-	link *link
-	data []byte
-	done chan error
+	// static
+	link    *link
+	fail    func(error) // closes the socket
+	emptied chan struct{}
+
+	// owned by the loop
+	buf    []byte
+	at     int   // buf[:at] has been handled
+	more   bool  // buf[at:] may have whole frames
+	broken error // why further input is dropped
+
+	// guarded by mu
+	mu     sync.Mutex
+	fresh  []byte
+	end    error // why nothing follows fresh
+	posted bool
+}
+
+// put gives the loop a copy of b, or the end. It returns how many bytes wait.
+func (in *inbox) put(b []byte, end error) int {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.fresh, in.end = append(in.fresh, b...), end
+	if !in.posted {
+		if in.posted = in.link.lane.loop.Post(in); !in.posted {
+			in.fail(netloop.ErrShutdown)
+		}
+	}
+	return len(in.fresh)
 }
 
 // Run implements netloop.Task.
 func (in *inbox) Run(loop *netloop.Loop) {
-	n, more, err := in.link.receive(in.data)
-	in.data = in.data[n:]
-	switch {
-	case !more:
-		in.done <- err
-	case !loop.Post(in):
-		in.done <- netloop.ErrShutdown
+	if !in.more {
+		in.mu.Lock()
+		in.buf = append(slices.Delete(in.buf, 0, in.at), in.fresh...)
+		in.at, in.fresh = 0, in.fresh[:0]
+		in.mu.Unlock()
+		signal(in.emptied)
+	}
+	if in.broken == nil && len(in.buf) > 0 {
+		var n int
+		n, in.more, in.broken = in.link.receive(in.buf[in.at:])
+		in.at += n
+	}
+	if in.broken != nil {
+		in.at = len(in.buf)
+		in.fail(in.broken)
+	}
+	in.mu.Lock()
+	again, end := in.more || len(in.fresh) > 0, in.end
+	in.posted = again
+	in.mu.Unlock()
+	if again {
+		loop.Post(in)
+	} else if end != nil {
+		in.link.ended(cmp.Or(in.broken, end))
 	}
 }
 
-func (l *link) read(c net.Conn) error {
-	d := l.lane.door
-	buf, in := make([]byte, mux.MaxFrame), &inbox{link: l, done: make(chan error, 1)}
+func (l *link) read(ctx context.Context, c net.Conn, in *inbox) error {
+	d, buf := l.lane.door, make([]byte, 64<<10)
 	for {
-		kept := copy(buf, in.data)
 		if err := c.SetReadDeadline(time.Now().Add(d.cfg.Silence)); err != nil {
 			return err
 		}
-		n, readErr := c.Read(buf[kept:])
-		in.data = buf[:kept+n]
-		if n > 0 {
-			d.stats.received.Add(uint64(n))
-			if !l.lane.loop.Post(in) {
-				return netloop.ErrShutdown
-			}
-			if err := <-in.done; err != nil {
-				return err
+		n, err := c.Read(buf)
+		d.stats.received.Add(uint64(n))
+		if waiting := in.put(buf[:n], nil); err != nil {
+			return err
+		} else if waiting >= backlog {
+			select {
+			case <-in.emptied:
+			case <-ctx.Done():
+				return nil
 			}
 		}
-		if readErr != nil {
-			return readErr
-		}
+	}
+}
+
+// signal wakes whoever waits for c, now or next.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -116,10 +165,7 @@ func (o *outbox) put(b []byte) []byte {
 		o.frames = append(o.frames, b...)
 	}
 	o.mu.Unlock()
-	select {
-	case o.filled <- struct{}{}:
-	default:
-	}
+	signal(o.filled)
 	return b[:0]
 }
 

@@ -19,7 +19,7 @@ const (
 )
 
 // visit is a connection that has arrived at this node, until it is certain where it stays. It is also the
-// connection's handler between two places, while nothing is read. The loop owns it.
+// connection's handler between two places. The loop owns it.
 type visit struct {
 	nc       *netloop.Conn
 	lane     *lane
@@ -103,6 +103,7 @@ func (v *visit) refuse() {
 // handTo lets h begin with the first byte that the client has sent.
 func (v *visit) handTo(h netloop.Handler) {
 	v.endWait()
+	v.nc.PauseRead()
 	v.nc.Unread(v.heard)
 	v.heard = nil
 	v.nc.SetHandler(h)
@@ -126,11 +127,23 @@ func (v *visit) endWait() {
 	}
 }
 
-func (v *visit) OnOpen(*netloop.Conn)             {}
-func (v *visit) OnData(*netloop.Conn, []byte) int { return 0 }
-func (v *visit) OnWritable(*netloop.Conn)         {}
-func (v *visit) OnTimer(*netloop.Conn)            { v.place() }
-func (v *visit) OnShutdown(nc *netloop.Conn)      { nc.Close(netloop.ErrShutdown) }
+func (v *visit) OnOpen(*netloop.Conn)        {}
+func (v *visit) OnWritable(*netloop.Conn)    {}
+func (v *visit) OnShutdown(nc *netloop.Conn) { nc.Close(netloop.ErrShutdown) }
+
+// OnTimer tries again. From now on the connection is read, so that it ends if the client gives up. Its login
+// could otherwise take the Session away from the client's next connection.
+func (v *visit) OnTimer(nc *netloop.Conn) {
+	nc.ResumeRead()
+	v.place()
+}
+
+func (v *visit) OnData(nc *netloop.Conn, data []byte) int {
+	if len(data) > login.MaxUnknown {
+		nc.PauseRead()
+	}
+	return 0
+}
 
 func (v *visit) OnClose(*netloop.Conn, error) {
 	v.closed = true

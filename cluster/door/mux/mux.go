@@ -31,8 +31,6 @@ import (
 const (
 	// Window is how many bytes of a stream may be under way in each direction.
 	Window = 128 << 10
-	// MaxFrame is the size of the largest frame in bytes.
-	MaxFrame = 1 + 2*binary.MaxVarintLen64 + Window
 	// MaxStreams is how many streams of a link may be open.
 	MaxStreams = 1 << 20
 	// PingFrame may be sent between any two frames.
