@@ -103,8 +103,9 @@ cluster:
   plain: false
   name: holdfast
   shards: 16
+  timeout: 1.25s
   rebuild_after: 10m
-  move_rate: 64MiB
+  move_rate: 32MiB
 
 # The operators' HTTP API: HOST:PORT, https://HOST:PORT or off.
 api: 127.0.0.1:8088

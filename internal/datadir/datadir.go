@@ -31,7 +31,7 @@ type Dir struct {
 // some seconds. The caller must close the Dir.
 func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Dir, error) {
 	d := &Dir{watchers: make(map[string]func(uint64))}
-	o := optionsOf(c)
+	o := Options(c)
 	o.Logger, o.Progress = log, d.progress
 	var err error
 	if d.Store, err = badger.Open(ctx, o); err != nil {
@@ -40,8 +40,8 @@ func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Dir, error)
 	return d, nil
 }
 
-// optionsOf returns the store's options according to c.
-func optionsOf(c *config.Config) badger.Options {
+// Options returns the store's options according to c.
+func Options(c *config.Config) badger.Options {
 	s := &c.Storage
 	delay := s.CommitDelay
 	if delay == 0 {

@@ -22,7 +22,7 @@ func TestSettingsArrive(t *testing.T) {
 		want := badger.Options{
 			Dir: "dir", Sync: mode, SyncEvery: time.Second, CommitDelay: -1, MaxPending: 1, MinFree: 2, MailboxAge: 3, LogMessages: 4, LogBytes: 5,
 		}
-		if got := optionsOf(c); !reflect.DeepEqual(got, want) {
+		if got := Options(c); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 func defaultCluster() Cluster {
-	return Cluster{Join: []string{}, Name: "holdfast", Shards: 16, RebuildAfter: 10 * time.Minute, MoveRate: 64 << 20}
+	return Cluster{Join: []string{}, Name: "holdfast", Shards: 16, Timeout: 1250 * time.Millisecond, RebuildAfter: 10 * time.Minute, MoveRate: 32 << 20}
 }
 
 // Seeds returns the addresses of Join, each once. An entry may have several, separated by commas.
@@ -33,6 +33,7 @@ func (c *Cluster) check(f *faults, data string) {
 		return
 	}
 	within(f, "cluster.shards", c.Shards, 1, shard.Max)
+	within(f, "cluster.timeout", c.Timeout, 250*time.Millisecond, time.Minute)
 	within(f, "cluster.rebuild_after", c.RebuildAfter, time.Second, maxKeep)
 	within(f, "cluster.move_rate", c.MoveRate, 1<<20, maxBytes)
 	const badName = "%q is not valid: use up to 63 letters, digits, dots, dashes and underscores"

@@ -170,6 +170,10 @@ type Cluster struct {
 	// same on all nodes, and cannot change once the cluster is formed.
 	Shards int `yaml:"shards"`
 
+	// Timeout is how long the leader of a shard may be silent before another is elected, from 250ms
+	// to 1m. Raise it on all nodes if slow disks or busy machines make leaders change.
+	Timeout time.Duration `yaml:"timeout"`
+
 	// RebuildAfter is how long a node may be down before its copies are made anew on other nodes,
 	// if there are some that have none of that shard. At least 1s.
 	RebuildAfter time.Duration `yaml:"rebuild_after"`

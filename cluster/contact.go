@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfast-mqtt/holdfast/cluster/placement"
+)
+
+const contactEvery = 500 * time.Millisecond
+
+// addressOf returns the gossip address of a node, or "". Gossip comes first, because the table cannot change
+// while most nodes have new addresses.
+func (c *Cluster) addressOf(id placement.NodeID) string {
+	if id == c.self.ID {
+		return c.self.Address
+	}
+	var listed string
+	if s := c.states.load(); s != nil {
+		if m, _ := s.Table.Named(id.Name()); m.ID == id {
+			listed = m.Address
+		}
+	}
+	if heard := c.gossip.addresses(id); len(heard) > 0 && !slices.Contains(heard, listed) {
+		return heard[0]
+	}
+	return listed
+}
+
+// keepContact looks for lost members, and logs who comes and goes.
+func (c *Cluster) keepContact() {
+	up := make(map[placement.NodeID]bool)
+	for size, open := 0, true; open; open = c.pause(contactEvery) {
+		s := c.states.load()
+		c.search(s)
+		if m, _ := s.Table.Named(c.cfg.Node); m.Address != c.self.Address {
+			_, _ = c.callLeader(c.ctx, request{Op: opMove, Joiner: c.sender()}) // the leader logs a refusal
+		}
+		up = c.logPresence(s.Table, up)
+		if n := len(s.Table.Members); n != size {
+			size = n
+			for _, advice := range c.advice(n) {
+				c.log.Warn("cluster_fragile", "reason", advice)
+			}
+		}
+	}
+}
+
+// search greets the members that gossip has given up, which it never tries again by itself. While the leader of
+// the meta group is silent, it greets all: one may have a newer state, or be back with an empty disk.
+func (c *Cluster) search(s *state) {
+	targets := make(map[string]placement.NodeID)
+	for _, m := range s.Table.Members {
+		if !c.gossip.alive(m.ID) || !c.leader.Load().within(time.Second) {
+			targets[c.addressOf(m.ID)] = m.ID
+		}
+	}
+	if len(targets) == 0 {
+		return
+	}
+	var asking sync.WaitGroup
+	greet := func(address string, id placement.NodeID) {
+		a, err := c.ask(c.ctx, address, request{Op: opHello, To: id})
+		if err == nil && a.From.Cluster == s.ID {
+			c.gossip.meet(c.ctx, a.From, address)
+		}
+	}
+	for address, id := range targets {
+		asking.Go(func() { greet(address, id) })
+	}
+	for _, address := range c.cfg.Seeds {
+		asking.Go(func() { greet(address, "") })
+	}
+	asking.Wait()
+}
+
+// logPresence returns which of the other members are up, and logs the differences to before.
+func (c *Cluster) logPresence(t *placement.Table, before map[placement.NodeID]bool) map[placement.NodeID]bool {
+	up := make(map[placement.NodeID]bool)
+	for _, m := range t.Members {
+		up[m.ID] = m.ID != c.self.ID && c.gossip.alive(m.ID)
+		switch {
+		case up[m.ID] && !before[m.ID]:
+			c.log.Info("cluster_node_up", "node", m.ID.Name(), "remote", c.addressOf(m.ID))
+		case !up[m.ID] && before[m.ID]:
+			c.log.Warn("cluster_node_down", "node", m.ID.Name(), "remote", m.Address)
+		}
+	}
+	for id := range before {
+		if !t.Has(id) {
+			c.log.Info("cluster_node_removed", "node", id.Name())
+		}
+	}
+	return up
+}
+
+// advice says what makes a cluster of that many nodes fragile.
+func (c *Cluster) advice(nodes int) []string {
+	advice := []string{}
+	switch nodes {
+	case 1:
+		advice = append(advice, "one node has the only copy of all data: add two more")
+	case 2:
+		advice = append(advice, "a cluster of two nodes stops when either of them does: add a third")
+	}
+	if nodes > 1 && slices.Equal(c.cfg.Seeds, []string{c.self.Address}) {
+		advice = append(advice, "--join of "+c.cfg.Node+" lists only itself, so with an empty disk and no network it would form a second cluster: add other nodes to its list")
+	}
+	return advice
+}

@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfast-mqtt/holdfast/cluster/link"
+	"github.com/holdfast-mqtt/holdfast/cluster/overview"
+	"github.com/holdfast-mqtt/holdfast/cluster/placement"
+)
+
+// listenFirst is how long one or two seeds wait before they form a cluster. If they have only lost their disks,
+// the other members call them within this time.
+const listenFirst = 3 * time.Second
+
+var (
+	errAskAgain = errors.New("the nodes are getting to know each other")
+	errRestored = errors.New("the data directory was restored from a backup, but a cluster runs already: stop its nodes and empty their directories, or empty this one")
+)
+
+// newcomer is the state of a node until it has entered a cluster.
+type newcomer struct {
+	waitsFor atomic.Pointer[string]
+
+	mu       sync.Mutex // guards the rest; held while the node enters, so that it tells nobody that it has no cluster
+	founding *placement.Founding
+	missedBy *sighting // a node that has looked for a member of this name here
+}
+
+func (c *Cluster) answerAsNewcomer(req request) (answer, error) {
+	n := &c.newcomer
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if req.From.Cluster != "" && req.To.Name() == c.cfg.Node {
+		n.missedBy = &sighting{address: req.From.Address, at: time.Now()}
+	}
+	if req.Op != opHello {
+		return answer{}, overview.ErrUnavailable
+	}
+	return answer{Sees: n.founding.Sees(req.From.ID)}, nil
+}
+
+// join returns nil when the node is a member, and an error if it never will be.
+func (c *Cluster) join() error {
+	if s := c.states.load(); s != nil {
+		if m, _ := s.Table.Named(c.cfg.Node); m.Address != c.self.Address && c.runsElsewhere(c.ctx, m, c.run) {
+			return fmt.Errorf("%w: %s runs at %s, and this data directory is a copy of its own; use another --node and an empty directory", placement.ErrNameTaken, c.cfg.Node, m.Address)
+		}
+		return nil
+	}
+	for began := time.Now(); ; {
+		err := c.tryToJoin(time.Since(began))
+		if err == nil || errors.Is(err, placement.ErrNameTaken) || errors.Is(err, errRestored) {
+			return err
+		}
+		reason := err.Error()
+		before := c.newcomer.waitsFor.Swap(&reason)
+		if time.Since(began) > listenFirst && before != nil && *before == reason && c.notices.due(reason) {
+			c.log.Warn("cluster_waiting", "reason", reason)
+		}
+		if !c.pause(min(retryEvery/2+time.Since(began)/20, time.Second)) {
+			return c.ctx.Err()
+		}
+	}
+}
+
+// runsElsewhere reports whether a member answers at its address, from another process than run.
+func (c *Cluster) runsElsewhere(ctx context.Context, m placement.Member, run string) bool {
+	a, err := c.ask(ctx, m.Address, request{Op: opHello, To: m.ID})
+	return err == nil && a.From.Run != run
+}
+
+// tryToJoin is one round of questions.
+func (c *Cluster) tryToJoin(waited time.Duration) error {
+	n, addresses := &c.newcomer, slices.Clone(c.cfg.Seeds)
+	n.mu.Lock()
+	n.founding.Begin()
+	if n.missedBy.within(time.Minute) {
+		addresses = append(addresses, n.missedBy.address)
+	}
+	n.mu.Unlock()
+
+	answers, errs := make([]answer, len(addresses)), make([]error, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() { answers[i], errs[i] = c.ask(c.ctx, address, request{Op: opHello}) })
+	}
+	asking.Wait()
+
+	var err error
+	seeds := make(map[string]placement.Seed)
+	for i, a := range answers {
+		if a.From.Cluster == "" {
+			seeds[addresses[i]] = placement.Seed{Member: a.From.Member, Sees: a.Sees}
+		} else if err = c.joinThrough(addresses[i]); err == nil || errors.Is(err, placement.ErrNameTaken) {
+			return err
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if refusal, ok := errors.AsType[*link.Refusal](errors.Join(errs...)); ok {
+		return refusal
+	}
+	return c.found(seeds, waited)
+}
+
+// joinThrough enters the cluster of the node at address.
+func (c *Cluster) joinThrough(address string) error {
+	if c.dir.restored {
+		return errRestored
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+	defer cancel()
+	a, err := c.call(ctx, address, request{Op: opState})
+	listed := func() bool { return a.State.check(c.cfg.Shards) == nil && a.State.Table.Has(c.self.ID) }
+	if err == nil && !listed() { // a founder is listed from the start
+		a, err = c.call(ctx, address, request{Op: opAdmit, Joiner: c.sender()})
+	}
+	if err != nil {
+		return err
+	}
+	c.newcomer.mu.Lock()
+	defer c.newcomer.mu.Unlock()
+	if !listed() || !c.newcomer.founding.MayEnter() {
+		return errAskAgain
+	}
+	return c.enterLocked(a.State)
+}
+
+// found forms a cluster if this node is the one to do so.
+func (c *Cluster) found(seeds map[string]placement.Seed, waited time.Duration) error {
+	n := &c.newcomer
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	founders, err := n.founding.Decide(seeds)
+	if err != nil {
+		return err
+	}
+	if n.missedBy.within(time.Minute) || len(founders) < placement.Copies && waited < listenFirst {
+		return errAskAgain
+	}
+	table := placement.NewTable(founders, c.cfg.Shards)
+	if err := table.Check(c.cfg.Shards); err != nil {
+		return err
+	}
+	return c.enterLocked(&state{ID: rand.Text(), First: table, Table: table})
+}
+
+func (c *Cluster) enterLocked(s *state) error {
+	if err := c.dir.saveState(s); err != nil {
+		return err
+	}
+	c.network.Belong(s.ID)
+	c.states.advance(s)
+	c.log.Info("cluster_joined", "node", c.cfg.Node, "cluster_id", s.ID, "nodes", len(s.Table.Members))
+	return nil
+}
