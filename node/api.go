@@ -122,17 +122,26 @@ func (a *api) ready(n *Node) {
 	if n.load != nil {
 		a.server.SetLoad(n.load)
 	}
-	if n.push != nil {
-		a.server.SetPush(n.push)
-	}
-	a.server.SetClients(n.broker)
-	a.server.SetPull(pull.New(n.broker))
-	a.server.SetRPC(rpc.New(n.broker))
-	if n.webhooks != nil {
-		a.server.SetWebhooks(n.webhooks)
-	}
 	a.server.SetRefusals(n.refusals)
+	if n.home != nil {
+		a.show(n.home)
+	} else {
+		a.server.SetCluster(n.member.cluster)
+	}
 	a.server.SetState(center.Ready)
+}
+
+// show makes the API serve the only home of a single node.
+func (a *api) show(h *home) {
+	if h.push != nil {
+		a.server.SetPush(h.push)
+	}
+	a.server.SetClients(h.broker)
+	a.server.SetPull(pull.New(h.broker))
+	a.server.SetRPC(rpc.New(h.broker))
+	if h.webhooks != nil {
+		a.server.SetWebhooks(h.webhooks)
+	}
 }
 
 // drain makes the API report that the node is about to stop.

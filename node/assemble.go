@@ -34,13 +34,23 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 		return nil, err
 	}
 	n := &Node{cfg: cfg, listeners: listeners, engine: engine, refusals: refusal.New(refusal.Config{Logger: log}), settings: cfg.checkable(c)}
-	if n.own, n.disk, err = openStore(&cfg); err != nil {
+	serve := n.serveAlone
+	if c.Cluster.Listen == "" {
+		n.own, n.disk, err = openStore(&cfg)
+	} else {
+		n.member, err = openCluster(&cfg)
+		serve = n.serveCluster
+	}
+	if err != nil {
 		return nil, errors.Join(err, engine.Shutdown(context.Background()))
 	}
 	if err := n.prepare(); err != nil {
+		if n.member != nil {
+			err = errors.Join(err, n.member.cluster.Close(context.Background()))
+		}
 		return nil, errors.Join(err, engine.Shutdown(context.Background()), n.closeStore())
 	}
-	if err := n.serveAlone(); err != nil {
+	if err := serve(); err != nil {
 		return nil, errors.Join(err, n.abort())
 	}
 	if n.load, err = newProtector(&c.Overload, n, loadOf(n), log); err != nil {
@@ -50,6 +60,7 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	if err := n.register(metrics); err != nil {
 		return nil, errors.Join(err, n.abort())
 	}
+	n.publisher.begin(&n.homes, int(s.MaxPacketSize))
 	ctx, stop := context.WithCancel(context.Background()) // shutdown cancels it
 	n.stop = stop
 	if cfg.OwnsProcess {
@@ -71,6 +82,7 @@ func (n *Node) prepare() (err error) {
 	if err := errors.Join(err, err2, err3); err != nil {
 		return err
 	}
+	settings.AppLimits = appLimits(c, n.shards())
 	settings.Throttle, settings.Logger, settings.Refusals = rates, n.cfg.Log, n.refusals
 	if bans != nil {
 		settings.Hooks = append(settings.Hooks, bans)
@@ -118,7 +130,7 @@ func (n *Node) serveAlone() (err error) {
 		return err
 	}
 	n.run(n.native.beside...)
-	n.publisher.begin(n.broker, int(c.Broker.MaxPacketSize))
+	n.homes.add(n.home)
 	return nil
 }
 
@@ -127,7 +139,10 @@ func (n *Node) register(metrics prometheus.Registerer) error {
 	shown := center.Node{
 		Engine: n.engine, Logins: n.logins,
 		Listeners: n.connections, Refusals: n.refusals, Version: n.cfg.Version, Certificates: n.expiries,
-		Sources: []metric.Source{measured(n.measure), n.admission, n.guard, n.bridges},
+		Sources: []metric.Source{&n.homes, n.admission, n.guard, n.bridges},
+	}
+	if n.member != nil {
+		shown.Sources = append(shown.Sources, n.member)
 	}
 	if n.disk != nil {
 		shown.Store = n.disk
@@ -162,7 +177,6 @@ func brokerConfig(c *config.Config) (broker.Config, error) {
 	subscriptions, err := s.AutoSubscriptions()
 	standard := &config.Default().Broker
 	return broker.Config{
-		AppLimits:           appLimits(c),
 		MaxInflight:         s.MaxInflight,
 		MaxQueuedMessages:   unlessDefault(s.MaxQueuedMessages, standard.MaxQueuedMessages),
 		MaxQueuedBytes:      int(unlessDefault(s.MaxQueuedBytes, standard.MaxQueuedBytes)),
@@ -199,7 +213,7 @@ func (n *Node) set(c *config.Config) error {
 	if err := n.rates.Set(ratesConfig(c)); err != nil {
 		return fmt.Errorf("limits: %w", err) // cannot happen with a valid configuration
 	}
-	n.broker.SetAppLimits(appLimits(c))
+	n.homes.setLimits(appLimits(c, n.shards()))
 	return nil
 }
 
@@ -252,8 +266,13 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if n.home != nil {
 		n.stopLogins()
 	}
-	n.logins.Stop()
-	err := n.engine.Shutdown(ctx)
+	var err error
+	if n.member != nil {
+		err = n.leaveCluster(ctx)
+	} else {
+		n.logins.Stop()
+		err = n.engine.Shutdown(ctx)
+	}
 	n.publisher.end()
 	if n.home != nil {
 		n.close()
@@ -269,9 +288,9 @@ func (n *Node) shutdown(ctx context.Context) error {
 	return errors.Join(err, n.closeStore())
 }
 
-// closeStore closes the Store unless it belongs to the program.
+// closeStore closes the Store unless it belongs to the program, or to the cluster.
 func (n *Node) closeStore() error {
-	if n.cfg.Store != nil {
+	if n.cfg.Store != nil || n.member != nil {
 		return nil
 	}
 	return n.own.Close()

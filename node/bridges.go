@@ -73,8 +73,8 @@ func linkConfig(b config.Bridge) (c mqttlink.Config, err error) {
 const bridgeStartTimeout = 30 * time.Second
 
 // start starts the bridges whose Sessions are at home in b, and removes what bridges that are no
-// longer in the settings have left there. A nil isHome means all. Close the links before b.
-func (all *bridges) start(ctx context.Context, b *broker.Broker, store broker.Store, isHome func(broker.SessionKey) bool) (links, error) {
+// longer in the settings have left there. Close the links before b.
+func (all *bridges) start(ctx context.Context, b *broker.Broker, store broker.Store) (links, error) {
 	values, ok := store.(broker.ValueStore)
 	if !ok && len(all.configs) > 0 {
 		return nil, errors.New("bridges: the Store keeps no values")
@@ -93,7 +93,7 @@ func (all *bridges) start(ctx context.Context, b *broker.Broker, store broker.St
 	}
 	var started links
 	for _, c := range all.configs {
-		if isHome != nil && !isHome(c.Session()) {
+		if !b.IsHome(c.Session().ClientID) {
 			continue
 		}
 		l, err := mqttlink.Start(ctx, b, values, c)

@@ -65,7 +65,7 @@ func (n *Node) startServices(h *home) (err error) {
 	if err := n.startWebhooks(h); err != nil {
 		return err
 	}
-	h.links, err = n.bridges.start(h.ctx, h.broker, h.store, nil) // last: they bring messages for the others
+	h.links, err = n.bridges.start(h.ctx, h.broker, h.store) // last: they bring messages for the others
 	return err
 }
 
@@ -105,8 +105,3 @@ func (h *home) close() {
 	h.stopped()
 	h.work.Wait()
 }
-
-// measured turns a function into a [metric.Source].
-type measured func(*metric.Set)
-
-func (f measured) Measure(s *metric.Set) { f(s) }

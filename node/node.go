@@ -42,6 +42,7 @@ type Node struct {
 
 	engine    *netloop.Engine
 	*home                   // of a single node; nil in a cluster
+	member    *member       // nil for a single node
 	brokers   broker.Config // for each home, without its Store
 	fronts    mqtt.Config   // for each home, without its Broker
 	logins    *login.Pool   // used by all fronts
@@ -62,6 +63,7 @@ type Node struct {
 
 	inForce atomic.Pointer[protector] // load, for fronts: their loops may ask before load is set
 
+	homes     homes
 	publisher publisher
 	hookRules hookRules
 	keys      *apikey.Keys // nil if the Store keeps no values
@@ -109,7 +111,7 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// Run serves until ctx ends or the API fails; the error is then the API's. After that it stops
+// Run serves until ctx ends or the API or the cluster fails, whose error it returns. Then it stops
 // accepting, says goodbye to the clients, writes what must be kept, and closes everything that New
 // has opened. This takes up to 5 s, and as long as the disk needs. Run must be called once.
 func (n *Node) Run(ctx context.Context) error {
@@ -117,6 +119,7 @@ func (n *Node) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case err = <-n.api.failed:
+	case err = <-n.member.failed():
 	}
 	log := n.cfg.Log
 	log.Info("draining", "timeout", drainTimeout)

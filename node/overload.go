@@ -118,7 +118,7 @@ func (p *protector) told(s overload.Status, changed bool) {
 
 // act takes the steps of level l, and ends those of higher levels.
 func (p *protector) act(l overload.Level, cause overload.Measure) {
-	p.node.broker.SetRelief(reliefs[l])
+	p.node.homes.setRelief(reliefs[l])
 	if reliefs[l].WindowShift > reliefs[p.was].WindowShift {
 		p.shrunk.Add(1)
 	}
@@ -153,7 +153,7 @@ func (p *protector) Stats() center.LoadStats {
 		Steps: map[string]uint64{
 			"garbage_collected": p.collections.Load(),
 			"windows_shrunk":    p.shrunk.Load(),
-			"qos0_dropped":      p.node.broker.Stats().Dropped[broker.DropOverload.String()],
+			"qos0_dropped":      p.node.homes.dropped(),
 			"accepting_paused":  p.paused.Load(),
 			"login_refused":     p.node.logins.Stats().TurnedAway,
 			"slowest_closed":    p.node.engine.Stats().Laggards,

@@ -17,24 +17,23 @@ const publishOverhead = 13
 
 // publisher publishes the program's own messages.
 type publisher struct {
-	broker  *broker.Broker
 	largest int           // size of the largest packet, in bytes
 	ended   chan struct{} // closed by end
 
-	mu      sync.Mutex      // held while the broker is called, because a Scratch can have only one user
-	scratch *broker.Scratch // nil before begin and after end
+	mu    sync.Mutex // held while a broker is called
+	homes *homes     // nil before begin and after end
 }
 
-func (p *publisher) begin(b *broker.Broker, largest int) {
-	p.broker, p.largest, p.ended, p.scratch = b, largest, make(chan struct{}), b.NewScratch(nil)
+func (p *publisher) begin(hs *homes, largest int) {
+	p.homes, p.largest, p.ended = hs, largest, make(chan struct{})
 }
 
 // end makes all calls return broker.ErrClosed. When it returns, the broker is no longer called.
 func (p *publisher) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.scratch != nil {
-		p.scratch = nil
+	if p.homes != nil {
+		p.homes = nil
 		close(p.ended)
 	}
 }
@@ -98,15 +97,20 @@ func (p *publisher) publish(ctx context.Context, app string, m *broker.Message) 
 func (p *publisher) offer(app string, m *broker.Message, later result) (broker.Result, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.scratch == nil {
+	if p.homes == nil {
 		return broker.Rejected, broker.ErrClosed
 	}
-	return p.broker.Publish(p.scratch, &broker.Publish{App: p.broker.App(app), Message: m, Deferrer: later}), nil
+	r := broker.StoreFailed
+	if !p.homes.withOldest(func(h *home) { r = h.broker.Send(&broker.Publish{App: h.broker.App(app), Message: m, Deferrer: later}) }) {
+		return r, errNoShard
+	}
+	return r, nil
 }
 
 var (
-	errStore = errors.New("the message could not be stored")
-	errHook  = errors.New("a hook has rejected the message")
+	errStore   = errors.New("the message could not be stored")
+	errNoShard = errors.New("the node leads no shard of the cluster at present: try again, or on another node")
+	errHook    = errors.New("a hook has rejected the message")
 )
 
 // errorOf returns the error for the result of a publish, or nil if it is OK.

@@ -28,9 +28,9 @@ type Port struct {
 	out     dispatcher
 	telling sync.WaitGroup // calls of the Broker with results
 
-	routes sync.Mutex
-	ledger *ledger
-	closed bool
+	routes         sync.Mutex
+	ledger         *ledger
+	served, closed bool
 }
 
 var _ broker.Router = (*Port)(nil)
@@ -57,6 +57,7 @@ func (r *Router) Open(t shard.Tenure) *Port {
 func (p *Port) Serve(b *broker.Broker) {
 	p.intake.open(b)
 	p.weigh()
+	p.account(func(*ledger) { p.served = true })
 	r := p.router
 	r.roster.Lock()
 	defer r.roster.Unlock()
@@ -185,11 +186,14 @@ func (p *Port) Subscribed(app, filter string, change int) {
 	p.ledger.count(app, filter, change)
 }
 
-// Announce implements broker.Router.
+// Announce implements broker.Router. Before Serve, only parts of the node subscribe, and do not wait.
 func (p *Port) Announce(c broker.Commit) {
-	waits, err := false, broker.ErrClosed
+	var waits bool
+	var err error
 	p.routes.Lock()
-	if !p.closed {
+	if p.closed {
+		err = broker.ErrClosed
+	} else if p.served {
 		waits, err = p.ledger.announce(c, p.router.now())
 	}
 	p.routes.Unlock()
