@@ -82,7 +82,9 @@ func (n *Node) prepare() (err error) {
 	if err := errors.Join(err, err2, err3); err != nil {
 		return err
 	}
-	settings.AppLimits = appLimits(c, n.shards())
+	if n.member != nil {
+		settings.AppLimits = appLimits(c, n.shards())
+	}
 	settings.Throttle, settings.Logger, settings.Refusals = rates, n.cfg.Log, n.refusals
 	if bans != nil {
 		settings.Hooks = append(settings.Hooks, bans)
@@ -177,6 +179,7 @@ func brokerConfig(c *config.Config) (broker.Config, error) {
 	subscriptions, err := s.AutoSubscriptions()
 	standard := &config.Default().Broker
 	return broker.Config{
+		AppLimits:           appLimits(c, 1),
 		MaxInflight:         s.MaxInflight,
 		MaxQueuedMessages:   unlessDefault(s.MaxQueuedMessages, standard.MaxQueuedMessages),
 		MaxQueuedBytes:      int(unlessDefault(s.MaxQueuedBytes, standard.MaxQueuedBytes)),
