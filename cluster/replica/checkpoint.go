@@ -70,6 +70,13 @@ func readCheckpoint(dir string) (*checkpoint, error) {
 	return c, nil
 }
 
+func (s *checkpoints) open(dir string) error {
+	c, err := readCheckpoint(dir)
+	s.dir = dir
+	s.last.Store(c)
+	return err
+}
+
 func (s *checkpoints) index() uint64 { return s.last.Load().Index }
 
 func (s *checkpoints) meta() *raft.SnapshotMeta {

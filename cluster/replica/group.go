@@ -96,8 +96,14 @@ func (g *Group) reopen(err error) (m *member) {
 	return m
 }
 
-// Bootstrap is like Raft.Bootstrap.
-func (g *Group) Bootstrap(voters []string) error { return g.member.Load().Bootstrap(voters) }
+// Bootstrap is like Raft.Bootstrap. A copy from Restore must be the only voter.
+func (g *Group) Bootstrap(voters []string) error {
+	m := g.member.Load()
+	if m.restored() {
+		return m.found(voters)
+	}
+	return m.Bootstrap(voters)
+}
 
 // AddLearner adds a member that gets the data but has no vote. Like Promote and Remove, it blocks until
 // the change is committed or ctx ends, and returns ErrNotLeader on other nodes than the leader.

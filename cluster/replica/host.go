@@ -17,6 +17,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -74,29 +75,43 @@ type Config struct {
 type Host struct {
 	cfg     Config
 	rate    rate
-	copying chan struct{} // a place for each snapshot that is being sent
+	copying chan struct{}   // a place for each snapshot that is being sent
+	ctx     context.Context // ends with Close
+	stop    context.CancelFunc
+	running sync.WaitGroup
 
 	malformed atomic.Uint64
 
-	mu     sync.Mutex
-	groups map[int]*Group
+	mu      sync.Mutex
+	groups  map[int]*Group
+	retired badger.Stats // counters of members that have ended
 }
 
-// NewHost returns a Host without groups.
-func NewHost(c Config) *Host {
+func (c Config) withDefaults() Config {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.segment = cmp.Or(c.segment, segmentBytes)
 	if c.wall == nil {
 		c.wall = time.Now
 	}
-	h := &Host{cfg: c, groups: make(map[int]*Group), copying: make(chan struct{}, 2)}
+	return c
+}
+
+// NewHost returns a Host without groups. The caller must close it.
+func NewHost(c Config) *Host {
+	h := &Host{cfg: c.withDefaults(), groups: make(map[int]*Group), copying: make(chan struct{}, 2)}
 	h.rate.perSecond = cmp.Or(c.CopyRate, DefaultCopyRate)
+	h.ctx, h.stop = context.WithCancel(context.Background())
+	l := c.Network.Listen(backupService)
+	h.running.Go(func() { accept(h.ctx, l, 2*shard.Max, h.cfg.patience(), h.serveBackup) })
 	return h
 }
 
 // Close releases the Host. Its groups must be closed first.
-func (h *Host) Close() {}
+func (h *Host) Close() {
+	h.stop()
+	h.running.Wait()
+}
 
 // group returns the open group of a shard, or nil.
 func (h *Host) group(n int) *Group {

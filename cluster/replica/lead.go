@@ -44,6 +44,9 @@ func (m *member) lead() {
 		case <-m.ctx.Done():
 		}
 	}
+	if m.Err() == nil { // without a checkpoint, the next start has more to apply
+		_ = m.await(m.ctx, func() raft.Future { return m.Snapshot() })
+	}
 }
 
 // hold runs one Tenure. It returns nil if that was lost, and otherwise who should have the next one.

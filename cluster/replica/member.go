@@ -28,6 +28,8 @@ type member struct {
 	receiving sync.Mutex             // held while a snapshot arrives
 	replaced  atomic.Bool            // a snapshot has arrived
 	committed atomic.Uint64          // as the leader has last told
+	inUse     sync.RWMutex           // read-locked while a tool reads the Copy
+	retired   bool                   // guarded by the Host's mutex
 }
 
 func (g *Group) openMember() (*member, error) {
@@ -52,13 +54,11 @@ func (m *member) open() error {
 	}
 	o := m.cfg.Store
 	o.Dir, o.Logger = filepath.Join(m.group.dir, dataDir), m.log
-	c, err := readCheckpoint(o.Dir)
+	err := m.checkpoints.open(o.Dir)
 	if err != nil {
 		return err
 	}
-	m.checkpoints.dir = o.Dir
-	m.checkpoints.last.Store(c)
-	m.machine.applied.Store(c.Index)
+	m.machine.applied.Store(m.checkpoints.index())
 	if m.data, err = badger.OpenCopy(context.Background(), o); err != nil {
 		return err
 	}
@@ -70,7 +70,10 @@ func (m *member) open() error {
 
 func (m *member) close() error {
 	err := m.Close()
+	m.inUse.Lock()
+	defer m.inUse.Unlock()
 	if m.data != nil {
+		m.host.retire(m)
 		err = errors.Join(err, m.data.Close())
 	}
 	return err
@@ -78,6 +81,9 @@ func (m *member) close() error {
 
 // admit checks the leader's entries before Raft gets them.
 func (m *member) admit(q *raft.AppendEntriesRequest) error {
+	if m.restored() {
+		return errRestored
+	}
 	if m.replaced.Load() {
 		return errReplaced
 	}

@@ -62,6 +62,9 @@ func (m *member) receiveSnapshot(q *raft.InstallSnapshotRequest, data io.Reader)
 	if err := m.disabled(); err != nil {
 		return err
 	}
+	if m.restored() {
+		return errRestored
+	}
 	if q.Term != m.CurrentTerm() || m.State() == raft.Leader {
 		return errors.New("the snapshot does not come from the leader")
 	}

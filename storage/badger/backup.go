@@ -1,14 +1,10 @@
 package badger
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 
 	bdb "github.com/dgraph-io/badger/v4"
 )
@@ -72,6 +68,9 @@ func (s *Store) tool(ctx context.Context, what string, walk func(txn *bdb.Txn) e
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if s.copy != nil {
+		return s.copy.view(nil, walk)
+	}
 	snaps := make(chan *snapshot, 1)
 	var err error
 	s.read(op{}, what, func(snap *snapshot) error {
@@ -127,94 +126,4 @@ func (p *progress) step() error {
 		p.s.opts.Progress(p.what, p.keys)
 	}
 	return nil
-}
-
-// Restore creates a data directory from a backup. dir must be empty or not exist. If Restore fails,
-// it leaves the directory as it found it. Session Expiry Intervals and message lifetimes continue
-// from the time they were stored; the time in between counts.
-func Restore(ctx context.Context, dir string, r io.Reader) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	there, err := isEmpty(dir)
-	if err != nil {
-		return fmt.Errorf("restore into %s: %w", dir, err)
-	}
-	err = restore(ctx, dir, r)
-	if err == nil {
-		return nil
-	}
-	return errors.Join(fmt.Errorf("restore into %s: %w", dir, err), clearDir(dir, there))
-}
-
-// isEmpty reports whether dir exists. It returns ErrNotEmpty if dir has any files.
-func isEmpty(dir string) (there bool, err error) {
-	entries, err := os.ReadDir(dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return false, nil
-	case err == nil && len(entries) > 0:
-		return true, ErrNotEmpty
-	}
-	return true, err
-}
-
-// clearDir removes what a failed Restore has written. If keep is true, the directory itself stays.
-func clearDir(dir string, keep bool) error {
-	if !keep {
-		return os.RemoveAll(dir)
-	}
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
-	}
-	return err
-}
-
-// restoreBytes is the disk space that must stay free during a restore, because Badger writes some
-// files in advance.
-const restoreBytes = memTables * memTableSize
-
-func restore(ctx context.Context, dir string, r io.Reader) error {
-	o, err := Options{Dir: dir, Sync: SyncNever}.withDefaults()
-	if err != nil {
-		return err
-	}
-	lock, err := prepareDir(&scrubber{dir: dir, log: o.Logger})
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	db, err := openBadger(o)
-	if err != nil {
-		return err
-	}
-	batch := db.NewWriteBatch()
-	defer batch.Cancel()
-	layout, written := uint64(0), int64(spaceBytes) // spaceBytes makes it check the free space first
-	err = readBackup(r, func(f frame) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if written += int64(len(f.key) + len(f.value)); written >= spaceBytes {
-			written = 0
-			if free, err := o.hooks.free(dir); err != nil || free < restoreBytes {
-				return errors.Join(err, fmt.Errorf("%w: %d MiB are free", ErrNoSpace, free>>20))
-			}
-		}
-		if bytes.Equal(f.key, metaKey(metaLayout, "")) {
-			layout, _ = decodeNumber(f.value)
-		}
-		return batch.SetEntry(&bdb.Entry{Key: f.key, Value: f.value, ExpiresAt: f.until})
-	})
-	if err == nil && layout != layoutVersion {
-		err = fmt.Errorf("%w: the backup has version %d, this program knows %d", ErrLayout, layout, layoutVersion)
-	}
-	if err == nil {
-		err = batch.Flush()
-	}
-	if err == nil {
-		err = db.Sync()
-	}
-	return errors.Join(err, db.Close())
 }

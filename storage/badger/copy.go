@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -34,6 +35,7 @@ type Copy struct {
 	high    uint64     // no write of a later batch is in the database or in recent
 	changes []change   // memory for Apply
 
+	leader   atomic.Pointer[Store]     // nil if there is none
 	spaceMu  sync.Mutex                // guards space
 	flushing atomic.Pointer[time.Time] // start of the running write to the database; nil if there is none
 	syncMu   sync.Mutex                // guards base.synced
@@ -50,6 +52,7 @@ func OpenCopy(ctx context.Context, o Options) (*Copy, error) {
 	s.prepare()
 	s.maintain()
 	c := &Copy{base: s}
+	s.copy = c
 	err = s.db.View(func(txn *bdb.Txn) (err error) {
 		c.high, err = getNumber(txn, highKey)
 		return err
@@ -140,6 +143,19 @@ func (c *Copy) checkSpace(writing int64) spaceLeft {
 // called first, and the Copy does not change until it has returned. Errors are as with Store.Backup.
 // The Copy must not be closed meanwhile.
 func (c *Copy) Backup(ctx context.Context, w io.Writer, still func() error) error {
+	return c.view(still, func(txn *bdb.Txn) error { return c.base.backup(ctx, txn, w) })
+}
+
+// Check is like Store.Check. The Copy must not be closed meanwhile.
+func (c *Copy) Check(ctx context.Context, report func(Fault)) (CheckResult, error) {
+	return c.base.Check(ctx, report)
+}
+
+// Usage is like Store.Usage. The Copy must not be closed meanwhile.
+func (c *Copy) Usage(ctx context.Context) (Usage, error) { return c.base.Usage(ctx) }
+
+// view calls walk with all committed batches. still is as with Backup.
+func (c *Copy) view(still func() error, walk func(*bdb.Txn) error) error {
 	c.mu.Lock()
 	err := c.flushLocked()
 	txn := c.base.db.NewTransaction(false)
@@ -151,7 +167,7 @@ func (c *Copy) Backup(ctx context.Context, w io.Writer, still func() error) erro
 	if err != nil {
 		return err
 	}
-	return guard(func() error { return c.base.backup(ctx, txn, w) })
+	return guard(func() error { return walk(txn) })
 }
 
 // CopyHealth is the state of a Copy's disk.
@@ -180,8 +196,8 @@ func (c *Copy) Health() CopyHealth {
 // that clock is far ahead. Without compactions, writes stall after about 100 MiB.
 func (c *Copy) KeepExpired(keep bool) { c.base.scrub.paused.Store(keep) }
 
-// Stats is like Store.Stats. It has no figures about waiting calls.
-func (c *Copy) Stats() Stats { return c.base.Stats() }
+// Stats is like Store.Stats. It includes all Stores that have led the Copy.
+func (c *Copy) Stats() Stats { return cmp.Or(c.leader.Load(), c.base).Stats() }
 
 // Close closes the directory, without a Sync. A Store from Lead must be closed first.
 func (c *Copy) Close() error { return c.base.Close() }

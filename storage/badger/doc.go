@@ -109,4 +109,8 @@
 // A backup is "holdfast-backup\n", a version (1 byte, 1), frames, an end and a CRC-32C of all before it (4 bytes, big endian).
 // A frame is a byte 1, a key (string), a value (string) and until (uvarint); the end is a byte 2 and the number of
 // frames (uvarint). Keys come in order. Keys and values have at most 256 MiB.
+//
+// The backup of a cluster has version 2. Its first key is "c n", with the number of shards (uvarint). "c v" and a name is a
+// value that the cluster keeps outside its shards. "c s" begins the next shard. A key may occur again within a shard: the
+// later frame counts, and until = 1 deletes the key.
 package badger

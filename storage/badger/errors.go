@@ -25,6 +25,9 @@ var ErrNotEmpty = errors.New("directory is not empty")
 // ErrBackup means that a backup is truncated or corrupt.
 var ErrBackup = errors.New("backup is damaged")
 
+// ErrClusterBackup means that a cluster's backup was given to Restore instead of RestoreShards.
+var ErrClusterBackup = errors.New("it is the backup of a cluster")
+
 // ErrManifest means that the MANIFEST of a data directory, which lists its tables, is missing or
 // cannot be read.
 var ErrManifest = errors.New("MANIFEST can't be read")

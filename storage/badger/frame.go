@@ -10,10 +10,11 @@ import (
 	"io"
 )
 
-// backupMagic is the start of every backup. One byte with backupVersion follows.
+// backupMagic is the start of every backup. One byte with a version follows.
 const (
-	backupMagic   = "holdfast-backup\n"
-	backupVersion = 1
+	backupMagic          = "holdfast-backup\n"
+	backupVersion        = 1
+	clusterBackupVersion = 2
 )
 
 // The kinds of frames in a backup. The kind is the first byte of a frame.
@@ -82,8 +83,8 @@ func readBackup(r io.Reader, f func(frame) error) error {
 	if _, err := io.ReadFull(h, head); err != nil || string(head[:len(backupMagic)]) != backupMagic {
 		return fmt.Errorf("%w: it does not begin like one", ErrBackup)
 	}
-	if v := head[len(backupMagic)]; v != backupVersion {
-		return fmt.Errorf("%w: it has version %d, this program knows %d", ErrBackup, v, backupVersion)
+	if v := head[len(backupMagic)]; v != backupVersion && v != clusterBackupVersion {
+		return fmt.Errorf("%w: it has version %d, this program knows %d", ErrBackup, v, clusterBackupVersion)
 	}
 	for count := uint64(0); ; count++ {
 		kind, err := h.ReadByte()

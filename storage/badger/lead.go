@@ -37,8 +37,28 @@ func (c *Copy) Lead(log CopyLog) (*Store, error) {
 	}
 	s.prepare()
 	s.q.setFull(s.Refuses())
+	s.q.countOn(c.base.q)
 	s.start()
+	c.leader.Store(s)
 	return s, nil
+}
+
+// resign is the end of Close for a leader. The Copy closes the database.
+func (s *Store) resign() {
+	s.tools.Lock()
+	defer s.tools.Unlock()
+	s.leads.copy.base.q.countOn(s.q)
+	s.leads.copy.leader.Store(nil)
+}
+
+// countOn continues the counters of another queue.
+func (q *queue) countOn(from *queue) {
+	from.mu.Lock()
+	cancelled, refused := from.cancelled, from.refused
+	from.mu.Unlock()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.cancelled, q.refused = cancelled, refused
 }
 
 // err returns why the Store can neither read nor write any more, or nil.

@@ -292,9 +292,8 @@ func (s *Store) Close() error {
 		if s.opts.hooks.noScan {
 			s.started.release()
 		}
-		if s.leads != nil { // the Copy closes the database
-			s.tools.Lock()
-			defer s.tools.Unlock()
+		if s.leads != nil {
+			s.resign()
 			return
 		}
 		select {

@@ -38,6 +38,7 @@ type Store struct {
 	// Static.
 	*database
 	leads  *leading // nil on a single node
+	copy   *Copy    // set if this is the base of a Copy
 	clock  *clock
 	q      *queue
 	bodies *bodies
