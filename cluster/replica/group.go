@@ -41,7 +41,7 @@ const removedSuffix = ".removed"
 //
 // id is the node's name, a slash, and something that is new whenever dir has been empty.
 func (h *Host) Open(n int, id, dir string, serve shard.ServeFunc) (*Group, error) {
-	g := &Group{host: h, shard: n, id: id, dir: dir, serve: serve, log: h.cfg.Logger, closed: make(chan struct{})}
+	g := &Group{host: h, shard: n, id: id, dir: dir, serve: serve, log: h.cfg.Logger.With("shard", n), closed: make(chan struct{})}
 	g.closing, g.close = context.WithCancel(context.Background())
 	if h.group(n) != nil {
 		return nil, fmt.Errorf("shard %d is still open", n)
@@ -83,10 +83,10 @@ func (g *Group) reopen(err error) (m *member) {
 		case errors.Is(err, errClosed):
 		case errors.Is(err, syscall.EIO), errors.Is(err, errDamaged), errors.Is(err, badger.ErrLayout):
 			// After EIO, the kernel may show data that the disk does not have.
-			g.log.Debug("copy of a shard has failed, it stays closed until the next start", "dir", g.dir, "error", err)
+			g.log.Error("copy of a shard has failed, it stays closed until the next start", "dir", g.dir, "error", err)
 			<-g.closing.Done()
 		case !told:
-			g.log.Debug("copy of a shard has failed, it is opened again", "dir", g.dir, "error", err)
+			g.log.Error("copy of a shard has failed, it is opened again", "dir", g.dir, "error", err)
 			told = true
 		}
 		if !pause(g.closing, 2*g.host.cfg.Timeout) {

@@ -70,7 +70,7 @@ func (m *member) hold(term uint64) *handOver {
 	}
 	h, err := m.serveTenure(t, begin.index)
 	if lost := t.Err(); lost != nil {
-		m.log.Debug("leadership of a shard is lost", "error", lost)
+		m.log.Warn("leadership of a shard is lost", "error", lost)
 		return h
 	}
 	t.End(errHandedOver)
@@ -78,7 +78,7 @@ func (m *member) hold(term uint64) *handOver {
 	defer cancel()
 	_, _ = m.machine.propose(ctx, commandEnd, term, nil) // without it, the next leader waits for the lease
 	if h == nil {
-		m.log.Debug("shard can't be served here", "error", err)
+		m.log.Error("shard can't be served here", "error", err)
 		pause(m.group.closing, m.cfg.Timeout) // the next leader may fare no better
 		return new(handOver)
 	}

@@ -122,9 +122,9 @@ func (m *member) watch() {
 		m.troubles.Store(uint64(m.examine()))
 		is := m.trouble() &^ leaving
 		if is&^was != 0 {
-			m.log.Debug("copy of a shard is in trouble", "reason", is.String())
+			m.log.Warn("copy of a shard is in trouble", "reason", is.String())
 		} else if is == 0 && was != 0 {
-			m.log.Debug("copy of a shard is well again")
+			m.log.Info("copy of a shard is well again")
 		}
 		was = is
 	}

@@ -48,7 +48,7 @@ type Raft struct {
 // OpenRaft opens a group that is not a shard, with snapshots in files. id is as with Open. The caller
 // must close it.
 func (h *Host) OpenRaft(name, id, dir string, fsm raft.FSM) (*Raft, error) {
-	r, err := h.newRaft(name, id, dir, h.cfg.Logger)
+	r, err := h.newRaft(name, id, dir, h.cfg.Logger.With("shard", name))
 	if err != nil {
 		return nil, err
 	}

@@ -78,11 +78,11 @@ func (m *member) receiveSnapshot(q *raft.InstallSnapshotRequest, data io.Reader)
 	}
 	began := uptime()
 	if err := m.storeSnapshot(q, data); err != nil {
-		m.log.Debug("copy of a shard has not arrived", "error", err)
+		m.log.Warn("copy of a shard has not arrived", "error", err)
 		return err
 	}
 	m.group.snapshots.Add(1)
-	m.log.Debug("copy of a shard has arrived", "took", uptime()-began)
+	m.log.Info("copy of a shard has arrived", "took", uptime()-began)
 	return nil
 }
 
