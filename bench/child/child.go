@@ -112,14 +112,19 @@ func (p *Process) await(ctx context.Context, port int) error {
 
 // Stop ends the process, waits for its end, and removes its directory. It blocks for some ten
 // seconds at most. If the process had already ended, Stop returns an error that says why.
-func (p *Process) Stop() error {
+func (p *Process) Stop() error { return p.end(syscall.SIGTERM) }
+
+// Kill is Stop without a chance for the process to end in good order.
+func (p *Process) Kill() error { return p.end(os.Kill) }
+
+func (p *Process) end(signal os.Signal) error {
 	defer os.RemoveAll(p.Dir)
 	select {
 	case <-p.ended:
 		return fmt.Errorf("%w: %v%s", ErrEnded, p.cmd.ProcessState, p.output.quote())
 	default:
 	}
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // fails if the process ends at this very moment
+	_ = p.cmd.Process.Signal(signal) // fails if the process ends at this very moment
 	t := time.NewTimer(stopTime)
 	defer t.Stop()
 	select {

@@ -27,6 +27,7 @@ Modes:
   durable  p2p with persistent subscribers: also the latency of PUBACK
   sleepers messages for many persistent Sessions that are away: memory and bytes written for each
   push     messages over the HTTP API to connected devices, in batches or one by one
+  cluster  three nodes on this machine: rates against a single node, and recovery after kill -9
   peers    the first five against this binary and Debian's mosquitto in turn, with ratios
   neighbours what one subscriber to everything costs the others when it is away or far too slow
   floods   what floods of connections, handshakes, records and frames cost this binary's clients
@@ -123,7 +124,7 @@ func runBench(ctx context.Context, args []string, stdio Stdio) int {
 		}})
 	}
 	return runSubcommand(ctx, args, stdio, "bench", benchUsage, append(modes,
-		subcommand{"peers", runBenchPeers}, subcommand{"neighbours", runBenchNeighbours}, subcommand{"floods", runBenchFloods}))
+		subcommand{"cluster", runBenchCluster}, subcommand{"peers", runBenchPeers}, subcommand{"neighbours", runBenchNeighbours}, subcommand{"floods", runBenchFloods}))
 }
 
 // runBenchMode runs one benchmark.
