@@ -146,7 +146,7 @@ var knownDifferences = []knownDifference{
 		why:  "v5 3.1.2.11.2: the Session ends with that connection; mochi lets it go on, and now and then removes the new one",
 	},
 	{
-		name: "a Packet Identifier that both sides use at once: see seat.id",
+		name: "a Packet Identifier that both sides use at once: see playedClient.id",
 		why:  "v5 2.2.1: both give them out independently of each other; mochi keeps one set for both",
 	},
 	{
@@ -211,12 +211,12 @@ type randomRun struct {
 // randomPlayer plays a script against one server.
 type randomPlayer struct {
 	server *testServer
-	seats  []*seat
+	seats  []*playedClient
 	run    randomRun
 }
 
-// seat is a client of the script and its state, connected or not.
-type seat struct {
+// playedClient is a client of the script and its state, connected or not.
+type playedClient struct {
 	randomClient
 	number  int
 	c       *client // nil while not connected
@@ -234,7 +234,7 @@ type seat struct {
 func (s randomScript) play(t *testing.T, server *testServer) randomRun {
 	p := &randomPlayer{server: server}
 	for i, c := range s.clients {
-		p.seats = append(p.seats, &seat{
+		p.seats = append(p.seats, &playedClient{
 			randomClient: c, number: i, nextID: 20000, last: make(map[string]int), seen: make(map[string]bool),
 		})
 	}
@@ -255,7 +255,7 @@ func (s randomScript) play(t *testing.T, server *testServer) randomRun {
 }
 
 // do performs one step, if that is possible.
-func (p *randomPlayer) do(t *testing.T, st *seat, op randomOp) {
+func (p *randomPlayer) do(t *testing.T, st *playedClient, op randomOp) {
 	if op.verb == "connect" {
 		p.connect(t, st, op)
 		return
@@ -293,7 +293,7 @@ func (p *randomPlayer) do(t *testing.T, st *seat, op randomOp) {
 	}
 }
 
-func (p *randomPlayer) connect(t *testing.T, st *seat, op randomOp) {
+func (p *randomPlayer) connect(t *testing.T, st *playedClient, op randomOp) {
 	if st.c != nil {
 		if !st.lasts {
 			return // see knownDifferences
@@ -319,9 +319,9 @@ func (p *randomPlayer) connect(t *testing.T, st *seat, op randomOp) {
 }
 
 // leave forgets the state that ends with the connection.
-func (st *seat) leave() { st.c, st.acks, st.hold = nil, nil, false }
+func (st *playedClient) leave() { st.c, st.acks, st.hold = nil, nil, false }
 
-func (st *seat) send(t *testing.T, command string) {
+func (st *playedClient) send(t *testing.T, command string) {
 	b, err := encode(command, st.c.version)
 	if err != nil {
 		t.Fatal(err)
@@ -330,12 +330,12 @@ func (st *seat) send(t *testing.T, command string) {
 }
 
 // id returns a free Packet Identifier. For mochi it must be free in both directions.
-func (st *seat) id() int {
+func (st *playedClient) id() int {
 	st.nextID++
 	return st.nextID
 }
 
-func (st *seat) subscribe(t *testing.T, op randomOp) {
+func (st *playedClient) subscribe(t *testing.T, op randomOp) {
 	line := fmt.Sprintf("sub id=%d", st.id())
 	if st.sid {
 		line += fmt.Sprintf(" sid=%d", op.number+1)
@@ -356,7 +356,7 @@ func (st *seat) subscribe(t *testing.T, op randomOp) {
 	st.send(t, line)
 }
 
-func (st *seat) publish(t *testing.T, op randomOp) {
+func (st *playedClient) publish(t *testing.T, op randomOp) {
 	for i, name := range op.words {
 		line := fmt.Sprintf("pub %s m%d.%d", name, st.number, op.number+i)
 		if op.empty {
@@ -373,7 +373,7 @@ func (st *seat) publish(t *testing.T, op randomOp) {
 }
 
 // release sends all acknowledgements that are held back.
-func (st *seat) release(t *testing.T) {
+func (st *playedClient) release(t *testing.T) {
 	for _, ack := range st.acks {
 		st.send(t, ack)
 	}
@@ -406,7 +406,7 @@ func (p *randomPlayer) settle(t *testing.T) {
 }
 
 // receive handles one packet.
-func (p *randomPlayer) receive(t *testing.T, st *seat, f packet.Frame) {
+func (p *randomPlayer) receive(t *testing.T, st *playedClient, f packet.Frame) {
 	line := render(f, st.c.version)
 	w := strings.Fields(line)
 	switch f.Type {
@@ -436,7 +436,7 @@ func (p *randomPlayer) receive(t *testing.T, st *seat, f packet.Frame) {
 }
 
 // message handles an Application Message.
-func (p *randomPlayer) message(t *testing.T, st *seat, f packet.Frame) string {
+func (p *randomPlayer) message(t *testing.T, st *playedClient, f packet.Frame) string {
 	p.run.messages++
 	var m packet.Publish
 	if err := m.DecodeFromServer(f, st.c.version); err != nil {
@@ -461,7 +461,7 @@ func (p *randomPlayer) message(t *testing.T, st *seat, f packet.Frame) string {
 
 // checkOrder notes a new message that comes after a later one of the same publisher, Topic Name and
 // QoS.
-func (p *randomPlayer) checkOrder(st *seat, m *packet.Publish) {
+func (p *randomPlayer) checkOrder(st *playedClient, m *packet.Publish) {
 	body := string(m.Payload)
 	publisher, digits, ok := strings.Cut(body, ".")
 	if !ok || st.seen[body] {
