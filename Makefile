@@ -148,6 +148,26 @@ crash: build ## Kill the server CRASH_ROUNDS times (default 60) under load and l
 	SYSTEM_TEST_BINARY=$(BIN)/holdfast CRASH_ROUNDS=$(CRASH_ROUNDS) CRASH_SEED=$(CRASH_SEED) \
 		go test -count=1 -timeout 60m -v -tags system ./internal/crash
 
+# How long `chaos` runs with each number of nodes. CRASH_SEED brings the faults of an earlier run again.
+CHAOS_MINUTES ?= 30
+CHAOS_NODES   ?= 3 5
+
+# The program with a clock that the test can set. It takes the installed Go: the files of a fetched one can't be replaced.
+.PHONY: chaos-binary
+chaos-binary:
+	@mkdir -p $(BIN)/chaos
+	@export GOTOOLCHAIN=local; time=$$(go env GOROOT)/src/time; \
+	sed 's/:= runtimeNow()/:= shiftedNow()/' $$time/time.go > $(BIN)/chaos/time.txt; \
+	grep -q shiftedNow $(BIN)/chaos/time.txt || { echo "time.Now has changed in this Go: see internal/crash/testdata/clock.go"; exit 1; }; \
+	printf '{"Replace": {"%s/time.go": "%s", "%s/shifted.go": "%s"}}' $$time $(BIN)/chaos/time.txt $$time internal/crash/testdata/clock.go > $(BIN)/chaos/overlay.json; \
+	CGO_ENABLED=0 go build -overlay $(BIN)/chaos/overlay.json -o $(BIN)/chaos/holdfast ./cmd/holdfast
+
+.PHONY: chaos
+chaos: install-tools chaos-binary ## Clusters of 3 and 5 nodes under random faults, CHAOS_MINUTES (default 30) each; needs root
+	for nodes in $(CHAOS_NODES); do \
+		SYSTEM_TEST_BINARY=$(BIN)/chaos/holdfast CHAOS_NODES=$$nodes CHAOS_MINUTES=$(CHAOS_MINUTES) CRASH_SEED=$(CRASH_SEED) \
+		go test -count=1 -timeout 0 -v -tags system -run '^TestChaos$$' ./internal/crash || exit 1; done
+
 # The database of vulnerabilities. Without VULNDB it is the one of the day in VULNDBMODULE, so that the answer does not change
 # without a change here; VULNDB=https://vuln.go.dev is that of today, and file:///DIRECTORY a copy.
 VULNDBMODULE := golang.org/x/vulndb@v0.0.0-20261105234957-e22db6528018
@@ -240,6 +260,9 @@ install-tools: ## Install what `make test` needs and is missing (Debian packages
 	gcc -E -include mosquitto.h -x c /dev/null >/dev/null 2>&1 || missing+=(libmosquitto-dev); \
 	gcc -E -include MQTTAsync.h -x c /dev/null >/dev/null 2>&1 || missing+=(libpaho-mqtt-dev); \
 	/usr/bin/python3 -c 'import paho.mqtt.client' 2>/dev/null || missing+=(python3-paho-mqtt); \
+	command -v ip >/dev/null || missing+=(iproute2); \
+	command -v nft >/dev/null || missing+=(nftables); \
+	command -v mkfs.ext4 >/dev/null || missing+=(e2fsprogs); \
 	command -v openssl >/dev/null || missing+=(openssl); \
 	command -v chromium >/dev/null || missing+=(chromium); \
 	command -v node >/dev/null || missing+=(nodejs); \

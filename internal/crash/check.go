@@ -20,6 +20,8 @@ const (
 	ruleReturned rule = "returned"
 	ruleSession  rule = "session"
 	ruleProtocol rule = "protocol"
+	ruleSingle   rule = "single"
+	ruleRetained rule = "retained"
 	rulePrefix   rule = "prefix" // only for files cut short
 )
 
@@ -123,7 +125,7 @@ func (l *ledger) check() []fault {
 	messages := l.all()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	faults := slices.Clone(l.faults)
+	faults := append(l.checkProbes(), l.faults...)
 	durable := l.durable(messages)
 	for _, r := range l.recipients() {
 		for _, m := range messages {
@@ -195,7 +197,7 @@ func (l *ledger) checkMessage(r *recipient, m *message, durable []uint64) (fault
 			if t.qos == packet.AtLeastOnce {
 				instances = sends
 			}
-			if settled >= instances && qos == packet.AtLeastOnce {
+			if settled >= instances && qos == packet.AtLeastOnce && !l.cluster {
 				faults = append(faults, fault{ruleReturned, fmt.Sprintf(
 					"%s came again to %s at %.3f s, after %d settled acknowledgement(s) of %d instance(s)",
 					m.key, r.name, e.at.Seconds(), settled, instances), m})
@@ -223,7 +225,7 @@ func (l *ledger) checkOrder(r *recipient, messages []*message) (faults []fault) 
 		if same && at < beforeAt {
 			faults = append(faults, fault{ruleOrder, fmt.Sprintf("%s came to %s after %s", before.key, r.name, m.key), before})
 		}
-		if !same || at > beforeAt {
+		if (!same || at > beforeAt) && (!l.cluster || !m.mayBeRefused()) {
 			before, beforeAt = m, at
 		}
 	}

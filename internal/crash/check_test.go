@@ -17,6 +17,9 @@ import (
 //	sub CLIENT FILTER QOS     SUBACK
 //	EVENT CLIENT MESSAGE      an event of a message of publisher 0, such as a3
 //	kill                      the server ends and another one starts
+//	cluster                   the server is a cluster
+//	twin served|closed        a connection is asked something after it was taken over
+//	reads CLIENT MESSAGE      a new subscription gets a retained message
 //	2s                        time passes
 func play(t *testing.T, story string) *ledger {
 	t.Helper()
@@ -31,6 +34,12 @@ func play(t *testing.T, story string) *ledger {
 		switch {
 		case len(f) == 1 && f[0] == "kill":
 			l.killed()
+		case f[0] == "cluster":
+			l.cluster = true
+		case f[0] == "twin":
+			l.tookOver("c", f[1] == "served")
+		case f[0] == "reads":
+			l.readRetained(key{0, uint16(f[2][0] - 'a'), uint32(f[2][1] - '0')}, l.order)
 		case len(f) == 1:
 			d, err := time.ParseDuration(f[0])
 			if err != nil {
@@ -67,6 +76,15 @@ func TestCheck(t *testing.T) {
 		{"given up", "sub 1 a 1; send 0 a0; loses 0 a0", nil},
 		{"subscribed too late", "send 0 a0; sub 1 a 1; acked 0 a0", nil},
 		{"sent again after SUBACK", "send 0 a0; sub 1 a 1; kill; send 0 a0; acked 0 a0", nil},
+		{"cluster: lost", "cluster; sub 1 a 1; send 0 a0; acked 0 a0", []rule{ruleAcked}},
+		{"cluster: QoS 2 twice", "cluster; sub 1 b 2; send 0 b0; gets 1 b0; gets 1 b0", []rule{ruleOnce}},
+		{"cluster: QoS 2 to two members", "cluster; sub 1 $share/g/b 2; sub 2 $share/g/b 2; send 0 b0; gets 1 b0; gets 2 b0", []rule{ruleOnce}},
+		{"cluster: overtaken", "cluster; sub 1 a 1; send 0 a0; send 0 a1; gets 1 a1; gets 1 a0", []rule{ruleOrder}},
+		{"cluster: refused and overtaken", "cluster; sub 1 a 1; send 0 a0; send 0 a1; refused 0 a0; gets 1 a1; gets 1 a0", nil},
+		{"taken over", "twin closed", nil},
+		{"two live connections", "twin closed; twin served", []rule{ruleSingle}},
+		{"retained", "send 0 a0; acked 0 a0; send 0 a1; reads 1 a0; acked 0 a1", nil},
+		{"retained is old", "send 0 a0; send 0 a1; refused 0 a1; send 0 a2; acked 0 a2; reads 1 a0", []rule{ruleRetained}},
 		{"inbox", "send 0 c0; acked 0 c0", []rule{ruleAcked}},
 		{"inbox of another", "send 0 c0; acked 0 c0; gets 8 c0", []rule{ruleAcked}},
 		{"inbox, arrived", "send 0 c0; acked 0 c0; gets 9 c0", nil},

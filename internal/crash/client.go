@@ -42,7 +42,7 @@ type client struct {
 	ledger         *ledger
 	board          *board
 	conns          *registry
-	address        string
+	addresses      []string // each connection goes to any of them
 	rng            *rand.Rand
 
 	session    *session
@@ -88,7 +88,7 @@ var errRound = errors.New("the server was killed meanwhile")
 // sent again.
 func (c *client) connect(ctx context.Context) (*visit, error) {
 	round, _ := c.ledger.now()
-	nc, err := dial(ctx, c.address, c.version)
+	nc, err := dial(ctx, c.addresses[c.rng.IntN(len(c.addresses))], c.version)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (c *client) connect(ctx context.Context) (*visit, error) {
 	}
 	if err != nil {
 		nc.close(false)
-		if errors.Is(err, errSilent) {
+		if errors.Is(err, errSilent) && !c.ledger.cluster {
 			c.ledger.fault(ruleProtocol, nil, "client %d: no answer to CONNECT within %v", c.index, patience)
 		}
 		return nil, err
@@ -117,7 +117,7 @@ func (v *visit) shakeHands(ctx context.Context) error {
 	c := v.client
 	con := &packet.Connect{Version: c.version, ClientID: c.id, KeepAlive: 60}
 	if c.version == packet.V5 {
-		con.HasSessionExpiry, con.SessionExpiry, con.ReceiveMaximum = true, 3600, c.receiveMaximum
+		con.HasSessionExpiry, con.SessionExpiry, con.ReceiveMaximum = true, 7*24*3600, c.receiveMaximum
 	}
 	if err := v.conn.write(packet.AppendConnect(nil, con)); err != nil {
 		return err

@@ -64,6 +64,12 @@ func verdict(t *testing.T, r *run) {
 	if err := r.finish(t.Context()); err != nil {
 		t.Error(err)
 	}
+	judge(t, r)
+}
+
+// judge checks what the clients of a run have seen. They must have ended.
+func judge(t *testing.T, r *run) {
+	t.Helper()
 	t.Log(r.summary())
 	if text := r.ledger.report(r.ledger.check()); text != "" {
 		t.Errorf("CRASH_SEED=%d\n%s", r.seed, text)

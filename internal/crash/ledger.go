@@ -53,8 +53,9 @@ type subscription struct {
 // ledger records what all clients have seen. Its methods are safe for concurrent use.
 type ledger struct {
 	// static
-	began  time.Time
-	topics []topic
+	began   time.Time
+	topics  []topic
+	cluster bool // the server is a cluster with faults, which may refuse clients and repeat QoS 1
 
 	mu            sync.Mutex
 	order         uint64
@@ -63,6 +64,8 @@ type ledger struct {
 	messages      map[key]*message
 	subscriptions []subscription
 	faults        []fault
+	takeovers     []takeover
+	readings      []reading
 }
 
 // kill is the moment at which a round's server ended.

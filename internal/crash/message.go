@@ -18,6 +18,8 @@ type topic struct {
 	weight int
 	// inbox is the index of the client that gets the messages without a SUBSCRIBE, or -1.
 	inbox int
+	// retain makes its messages retained.
+	retain bool
 }
 
 // key identifies a message by its publisher, the index of its topic, and its number there, from 0.

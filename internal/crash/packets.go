@@ -131,6 +131,10 @@ func (v *visit) subAck(f packet.Frame) error {
 		return errors.New("SUBACK for another SUBSCRIBE")
 	}
 	w := c.wishes[c.subscribed]
+	if a.Reasons[0].Failed() && c.ledger.cluster {
+		v.asking = false // it asks again
+		return nil
+	}
 	if a.Reasons[0] != packet.ReasonCode(w.qos) {
 		return fmt.Errorf("SUBSCRIBE of %q with QoS %d: %s", w.filter, w.qos, a.Reasons[0])
 	}
@@ -143,6 +147,9 @@ func (v *visit) subAck(f packet.Frame) error {
 // disconnect handles a DISCONNECT from the server.
 func (v *visit) disconnect(f packet.Frame) error {
 	d, err := packet.DecodeDisconnectFromServer(f, v.client.version)
+	if err == nil && v.client.ledger.cluster && d.Reason != packet.ProtocolError && d.Reason != packet.MalformedPacket {
+		return errBroken
+	}
 	if err == nil {
 		err = fmt.Errorf("the server sent DISCONNECT: %s", d.Reason)
 	}

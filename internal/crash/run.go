@@ -37,7 +37,7 @@ func newRun(binary, data string, seed uint64, topics []topic) (*run, error) {
 func (r *run) add(c *client) *client {
 	c.index = len(r.clients)
 	c.id = clientID(c.index)
-	c.ledger, c.board, c.conns, c.address = r.ledger, &r.board, &r.conns, r.server.address()
+	c.ledger, c.board, c.conns, c.addresses = r.ledger, &r.board, &r.conns, []string{r.server.address()}
 	c.rng = rand.New(rand.NewPCG(r.seed, uint64(c.index)+1))
 	c.session, c.numbers = newSession(), make(map[int]uint32)
 	if c.version == 0 {
@@ -58,11 +58,16 @@ func (r *run) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.live(ctx)
+	return nil
+}
+
+// live starts the clients.
+func (r *run) live(ctx context.Context) {
 	ctx, r.stop = context.WithCancel(ctx)
 	for _, c := range r.clients {
 		r.wg.Go(func() { c.live(ctx) })
 	}
-	return nil
 }
 
 // crash kills the server, calls between if it is not nil, and starts the server again. It returns

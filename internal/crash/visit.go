@@ -57,7 +57,7 @@ func (v *visit) resume() error {
 func (v *visit) appendPublish(b []byte, o *outgoing, dup bool) []byte {
 	v.note(o.key, event{kind: sent, id: o.id, dup: dup})
 	return packet.AppendPublish(b, v.client.version, &packet.PublishOut{
-		Dup: dup, QoS: o.topic.qos, PacketID: o.id, Topic: o.topic.name, Payload: o.key.payload(),
+		Dup: dup, Retain: o.topic.retain, QoS: o.topic.qos, PacketID: o.id, Topic: o.topic.name, Payload: o.key.payload(),
 	})
 }
 
