@@ -61,7 +61,7 @@ type Config struct {
 	// LoopWindow is how long fingerprints are remembered. Default 10 s; negative means not at all.
 	LoopWindow time.Duration
 
-	// Guard is the Guard among the Broker's hooks. Without one, only marks end a circle.
+	// Guard is the Guard among the Broker's hooks. Without one, a circle in MQTT 3 may never end.
 	Guard *Guard
 	// Log gets what operators must know. nil discards it.
 	Log *slog.Logger

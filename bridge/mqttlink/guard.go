@@ -33,7 +33,6 @@ func (g *Guard) OnPublish(p *broker.Publication) broker.Interception {
 	if !p.Bridge && len(ms) == 0 {
 		return broker.Pass
 	}
-	leaves := false
 	for _, l := range g.running() {
 		if l.session.App != p.From.App {
 			continue
@@ -43,9 +42,8 @@ func (g *Guard) OnPublish(p *broker.Publication) broker.Interception {
 			l.stats.drop(in, looped, p.TopicName)
 			return broker.Drop
 		}
-		leaves = leaves || carries
 	}
-	if leaves && len(ms) == 0 { // the Link must know that it is not from here, maybe days later
+	if len(ms) == 0 { // a Link must know that it is not from here, maybe days later and on another node
 		p.Properties = withMark(p.Properties, foreignMark)
 	}
 	return broker.Pass

@@ -84,6 +84,18 @@ func TestCircleOfStrangers(t *testing.T) {
 	})
 }
 
+// As in a cluster, the Guard that sees the messages arrive does not know the Link.
+func TestCircleWithTheGuardElsewhere(t *testing.T) {
+	for origin := range 2 {
+		inBothVersions(t, func(t *testing.T, v packet.Version) {
+			stranger := Config{Version: packet.V311, LoopWindow: -1}
+			sites := ring(t, [3]Config{{Version: v, Guard: new(Guard)}, stranger, stranger})
+			sites[origin].publish("a 1")
+			wantCopies(t, sites, 1, suspectCopies+trialRounds+1)
+		})
+	}
+}
+
 func TestCircleThatAddsPrefixes(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v packet.Version) {
 		c := Config{Version: v, Routes: []Route{{Pattern: "#", Out: true, QoS: 1, RemotePrefix: "x/"}}}

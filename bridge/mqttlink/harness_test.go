@@ -1,6 +1,7 @@
 package mqttlink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -208,7 +209,7 @@ func (*site) End(error)                    {}
 
 // link starts a Link called "up". Without Routes everything goes out.
 func (s *site) link(to *road, c Config) *Link {
-	c.Name, c.dial, c.Guard, c.Log = "up", to.dial, &s.guard, slog.New(slog.NewTextHandler(&s.log, nil))
+	c.Name, c.dial, c.Guard, c.Log = "up", to.dial, cmp.Or(c.Guard, &s.guard), slog.New(slog.NewTextHandler(&s.log, nil))
 	c.URLs = append(c.URLs, &url.URL{Scheme: "mqtt", Host: "remote.test"})
 	if c.Routes == nil {
 		c.Routes = everything(false, true)

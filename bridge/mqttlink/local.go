@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
@@ -36,8 +37,10 @@ type local struct {
 // delivery is a message from the Session.
 type delivery struct {
 	*broker.Message
-	id     broker.PacketID // 0 at QoS 0
-	retain bool
+	id       broker.PacketID // 0 at QoS 0
+	retain   bool
+	repeated bool      // it may have been sent before, and must not be taken for its own copy
+	arrived  time.Time // when it was published here
 }
 
 func (c *local) Deliver(d *broker.Delivery) broker.Verdict {
@@ -48,9 +51,12 @@ func (c *local) Deliver(d *broker.Delivery) broker.Verdict {
 			return broker.Full
 		}
 	}
-	m := d.Message.Keep()
+	m, arrived := d.Message.Keep(), time.Now()
+	if m.Published != 0 {
+		arrived = time.UnixMilli(m.Published)
+	}
 	c.bytes.Add(int64(m.Size()))
-	c.deliveries <- delivery{Message: m, id: d.PacketID, retain: d.Retain}
+	c.deliveries <- delivery{Message: m, id: d.PacketID, retain: d.Retain, repeated: d.Dup, arrived: arrived}
 	return broker.Sent
 }
 

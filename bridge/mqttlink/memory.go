@@ -36,10 +36,10 @@ type memory struct {
 
 // trace is what is known of equal messages.
 type trace struct {
-	last time.Time // when one crossed
+	first, last time.Time // when one crossed
 
 	own     int32 // sent without a mark for a client of this broker, and not back yet
-	transit int32 // sent for another broker, and not back yet
+	transit int32 // all others that were sent, and are not back yet
 	mirrors int32 // expected from the remote broker itself
 
 	returns, pulls tally // those that came from other bridges, and through this Link
@@ -75,7 +75,7 @@ func (m *memory) findLocked(f fingerprint, now time.Time) *trace {
 func (m *memory) touchLocked(f fingerprint, now time.Time) *trace {
 	t := m.findLocked(f, now)
 	if t == nil {
-		t = new(trace)
+		t = &trace{first: now}
 	}
 	if m.young == nil || len(m.young) >= maxTraces || now.Sub(m.turned) > m.window.Abs() {
 		m.old, m.young, m.turned = m.young, make(map[fingerprint]*trace), now
@@ -103,23 +103,44 @@ func (m *memory) sent(f fingerprint, own, echoed bool) {
 	}
 }
 
-// returned reports whether a message from another bridge is one that this Link has sent.
+// returned reports whether a message that another bridge publishes now is one that this Link has sent.
 func (m *memory) returned(f fingerprint) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
 	t := m.findLocked(f, now)
-	switch {
-	case t == nil:
+	return t != nil && t.redeem(now.Before(m.trial.proven))
+}
+
+// circles is like returned, for a message that the Link is about to send. In a cluster, the Guard that has
+// seen it arrive may be on another node. circles also conducts the trials.
+func (m *memory) circles(f fingerprint, arrived time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	t := m.findLocked(f, now)
+	if t == nil || arrived.UnixMilli() < t.first.UnixMilli() { // it was here before any had left
 		return false
+	}
+	m.trial.observe(f, arrived, now)
+	if t.redeem(now.Before(m.trial.proven)) {
+		return true
+	}
+	if n := t.returns.add(now, m.window); n >= suspectCopies {
+		m.trial.begin(f, now, now.Sub(t.returns.since)/time.Duration(n))
+	}
+	return false
+}
+
+// redeem reports whether a message that was sent accounts for one that has come, and counts it as back.
+// proven means that there is known to be a circle.
+func (t *trace) redeem(proven bool) bool {
+	switch {
 	case t.own > 0:
 		t.own--
-	case t.transit > 0 && m.trial.proves(f, now):
+	case t.transit > 0 && proven:
 		t.transit--
 	default:
-		if n := t.returns.add(now, m.window); n >= suspectCopies {
-			m.trial.begin(f, now, now.Sub(t.returns.since)/time.Duration(n))
-		}
 		return false
 	}
 	t.mirrors++ // in a circle of two-way bridges, a second copy goes round the other way
@@ -140,12 +161,12 @@ func (m *memory) mirrored(f fingerprint, leaks bool) bool {
 	return (leaks || now.Before(m.trial.proven)) && m.window > 0 && m.touchLocked(f, now).pulls.add(now, m.window) > suspectCopies
 }
 
-// hold returns how long the Link must send nothing because of a trial, before it asks again.
+// hold returns how long the Link must send nothing because of a trial.
 func (m *memory) hold() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.trial.round == 0 {
 		return 0
 	}
-	return min(time.Until(m.trial.resume), m.trial.pause/4)
+	return time.Until(m.trial.resume)
 }

@@ -12,12 +12,7 @@ var errNoSpace = errors.New("a mailbox, the App or the disk of this node is full
 
 // arrive hands a message to receive. It blocks while too many wait, and then nothing is read from the
 // remote broker.
-func (c *connection) arrive(m incoming) {
-	select {
-	case c.arrivals <- m:
-	case <-c.ctx.Done():
-	}
-}
+func (c *connection) arrive(m incoming) { put(c.ctx, c.arrivals, m) }
 
 // arrival is an incoming message on its way into the Broker.
 type arrival struct {

@@ -70,20 +70,23 @@ func (s *sender) step() error {
 
 func (s *sender) send(d delivery) error {
 	l := s.link
-	for hold := l.memory.hold(); hold > 0; hold = l.memory.hold() {
+	ms, fp := marksOf(d.Properties), fingerprintOf(d.TopicName, d.Payload)
+	p, f := s.translate(d, ms)
+	if f == forwarded && len(ms) > 0 && !d.repeated && l.memory.circles(fp, d.arrived) {
+		f = looped
+	}
+	if f != forwarded {
+		s.settle(d, f)
+		return nil
+	}
+	if hold := l.memory.hold(); hold > 0 {
 		s.stall.Stop()
 		if err := sleep(s.ctx, hold); err != nil {
 			return err
 		}
 		s.watch()
 	}
-	ms := marksOf(d.Properties)
-	p, f := s.translate(d, ms)
-	if f != forwarded {
-		s.settle(d, f)
-		return nil
-	}
-	l.memory.sent(fingerprintOf(d.TopicName, d.Payload), len(ms) == 0 && s.version != packet.V5, !s.private && l.lanes[in].find(p.Topic) != nil)
+	l.memory.sent(fp, len(ms) == 0 && s.version != packet.V5, !s.private && l.lanes[in].find(p.Topic) != nil)
 	a, err := s.client.publish(p)
 	if err != nil {
 		return err
@@ -169,6 +172,7 @@ func (s *sender) goBack() error {
 		if _, err := await(s.ctx, f.done); err != nil {
 			return err
 		}
+		f.repeated = true
 		again = append(again, f.delivery)
 	}
 	s.flight, s.again, s.window = nil, append(again, s.again...), 1

@@ -32,12 +32,13 @@ func (t *trial) begin(f fingerprint, now time.Time, lap time.Duration) {
 	*t = trial{suspect: f, round: 1, pause: pause, resume: now.Add(pause), next: now.Add(trialRest)}
 }
 
-// proves notes that a message like one that was sent has arrived, and reports whether there is a circle.
-func (t *trial) proves(f fingerprint, now time.Time) bool {
-	switch late := now.Sub(t.resume); {
+// observe notes a message like one that was sent. arrived may be by the clock of another node, which may
+// be behind by an eighth of the pause.
+func (t *trial) observe(f fingerprint, arrived, now time.Time) {
+	switch late := arrived.Sub(t.resume); {
 	case t.round == 0 || f != t.suspect:
 	case late < -t.pause/2: // it was on its way when the pause began
-	case late < 0 || late > t.pause/2: // it does not depend on the Link
+	case late < -t.pause/8 || late > t.pause/2: // it does not depend on the Link
 		t.round = 0
 	case t.round < trialRounds:
 		// Pauses differ, so that no device can keep step with them.
@@ -47,5 +48,4 @@ func (t *trial) proves(f fingerprint, now time.Time) bool {
 	default:
 		t.round, t.proven = 0, now.Add(proofLasts)
 	}
-	return now.Before(t.proven)
 }

@@ -16,6 +16,18 @@ func await[T any](ctx context.Context, c <-chan T) (v T, err error) {
 	}
 }
 
+// put sends v to c, unless ctx ends first. Once a value was left out, all later ones are: a select alone
+// would choose at random, and leave gaps.
+func put[T any](ctx context.Context, c chan<- T, v T) {
+	if ctx.Err() != nil {
+		return
+	}
+	select {
+	case c <- v:
+	case <-ctx.Done():
+	}
+}
+
 func sleep(ctx context.Context, d time.Duration) error {
 	_, err := await(ctx, time.After(d))
 	return err

@@ -45,10 +45,7 @@ func (w *wire) Read(p []byte) (int, error) {
 }
 
 func (w *wire) Write(p []byte) (int, error) {
-	select {
-	case w.output <- bytes.Clone(p):
-	case <-w.ctx.Done():
-	}
+	put(w.ctx, w.output, bytes.Clone(p))
 	return len(p), nil
 }
 
