@@ -14,6 +14,7 @@ import (
 const configUsage = `Usage:
   holdfast config show [serve's flags]   print the settings in effect, as a YAML file
   holdfast config check FILE...          check configuration files, and the files that they name
+  holdfast config from-mosquitto FILE    convert a mosquitto.conf
 
 Examples:
   holdfast config check /etc/holdfast/holdfast.yaml
@@ -30,6 +31,7 @@ func runConfig(ctx context.Context, args []string, stdio Stdio) int {
 	return runSubcommand(ctx, args, stdio, "config", configUsage, []subcommand{
 		{"show", configShow},
 		{"check", configCheck},
+		{"from-mosquitto", configFromMosquitto},
 	})
 }
 

@@ -12,7 +12,8 @@ import (
 func TestConfigCommand(t *testing.T) {
 	dir := t.TempDir()
 	good, bad := filepath.Join(dir, "good.yaml"), filepath.Join(dir, "bad.yaml")
-	for file, text := range map[string]string{good: "api: off\n", bad: "apy: off\n"} {
+	plugin := filepath.Join(dir, "mosquitto.conf")
+	for file, text := range map[string]string{plugin: "plugin x.so", good: "api: off\n", bad: "apy: off\n"} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -29,7 +30,10 @@ func TestConfigCommand(t *testing.T) {
 		stdout, stderr string
 	}{
 		{nil, exitUsage, "", "holdfast config show"},
-		{[]string{"bogus"}, exitUsage, "", `"bogus" is neither show nor check`},
+		{[]string{"bogus"}, exitUsage, "", `"bogus" is neither show, check nor from-mosquitto`},
+		{[]string{"from-mosquitto"}, exitUsage, "", "name one file"},
+		{[]string{"from-mosquitto", good}, exitUsage, "", good + ":1: this is no line"},
+		{[]string{"from-mosquitto", plugin}, exitFailure, "unresolved:", "no such plugins"},
 		{[]string{"check"}, exitUsage, "", "no file given"},
 		{[]string{"check", "--help"}, exitOK, "Usage: holdfast config check", ""},
 		{[]string{"check", "-h"}, exitOK, "Usage: holdfast config check", ""},

@@ -23,7 +23,7 @@ type Bridge struct {
 	// FallbackURLs are tried in their order when URL cannot be reached.
 	FallbackURLs []string `yaml:"fallback_urls,omitempty"`
 	// Topics say which messages cross, each as [ParseBridgeTopic] reads it.
-	Topics []string `yaml:"topics"`
+	Topics BridgeTopics `yaml:"topics"`
 	// App is the App whose messages cross.
 	App string `yaml:"app,omitempty"`
 
@@ -142,7 +142,7 @@ func (b *Bridge) checkRemote(f *faults, at string) {
 
 func (b *Bridge) checkTopics(f *faults, at string) {
 	if len(b.Topics) == 0 || len(b.Topics) > maxBridgeTopics {
-		f.add(at+"topics", `list 1 to %d topics, as in [sensors/# out]; put quotes around one that begins with #`, maxBridgeTopics)
+		f.add(at+"topics", `list 1 to %d topics, as in [sensors/# out]`, maxBridgeTopics)
 	}
 	for i, line := range b.Topics {
 		if _, err := ParseBridgeTopic(line); err != nil {

@@ -7,8 +7,23 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
 )
+
+// BridgeTopics are the topics of a bridge, as people write them.
+type BridgeTopics []string
+
+// UnmarshalYAML refuses an empty entry, which the decoder would leave out. "- # both" is one.
+func (ts *BridgeTopics) UnmarshalYAML(node *yaml.Node) error {
+	for _, entry := range node.Content {
+		if entry.ShortTag() == "!!null" {
+			return &yaml.TypeError{Errors: []string{fmt.Sprintf("line %d: the topic is empty: if it begins with #, put it in single quotes", entry.Line)}}
+		}
+	}
+	return node.Decode((*[]string)(ts))
+}
 
 // BridgeTopic says which messages cross a bridge.
 type BridgeTopic struct {
