@@ -33,9 +33,6 @@ func convertedBridge(t *testing.T, address, version string) string {
 // A node that is killed while its remote broker is silent brings all messages to mosquitto later.
 func TestBridgeToMosquitto(t *testing.T) {
 	need(t, "mosquitto", "mosquitto_pub", "mosquitto_sub", "stdbuf")
-	at := func(port string) *mosquittoCommands {
-		return &mosquittoCommands{common: []string{"-h", "127.0.0.1", "-p", port, "-q", "1"}}
-	}
 	port := startMosquitto(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -52,16 +49,21 @@ func TestBridgeToMosquitto(t *testing.T) {
 			}
 			data := filepath.Join(t.TempDir(), "data")
 			n := startNode(t, "--data", data, "--config", convertedBridge(t, silent.Addr().String(), version))
-			at(n.port).publish(t, lines.String(), "-t", "here/a", "-l")
+			commandsAt(n.port).publish(t, lines.String(), "-t", "here/a", "-l")
 			n.kill(t)
 
-			sub := at(port).subscribe(t, "-t", version+"/#", "-C", "200")
+			sub := commandsAt(port).subscribe(t, "-t", version+"/#", "-C", "200")
 			n = startNode(t, "--data", data, "--config", convertedBridge(t, "127.0.0.1:"+port, version))
 			expectMessages(t, sub, up...)
 
-			sub = at(n.port).subscribe(t, "-t", "here/#", "-C", "200")
-			at(port).publish(t, lines.String(), "-t", version+"/a", "-l")
+			sub = commandsAt(n.port).subscribe(t, "-t", "here/#", "-C", "200")
+			commandsAt(port).publish(t, lines.String(), "-t", version+"/a", "-l")
 			expectMessages(t, sub, down...)
 		})
 	}
+}
+
+// commandsAt returns mosquitto's clients for a port, with QoS 1.
+func commandsAt(port string) *mosquittoCommands {
+	return &mosquittoCommands{common: []string{"-h", "127.0.0.1", "-p", port, "-q", "1"}}
 }
