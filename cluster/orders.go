@@ -33,9 +33,6 @@ func (lc *localCopy) reportLocked() placement.Copy {
 		holds := lc.holds.Load()
 		r.Leads = r.Leads && holds != nil && (*holds)()
 	}
-	if !r.Leads {
-		return r
-	}
 	for _, m := range s.Members {
 		if m.Voter {
 			r.Voters = append(r.Voters, placement.CopyID(m.ID))
@@ -43,7 +40,7 @@ func (lc *localCopy) reportLocked() placement.Copy {
 			r.Learners = append(r.Learners, placement.CopyID(m.ID))
 		}
 	}
-	if !lc.obeying {
+	if r.Leads && !lc.obeying {
 		r.Ticket = lc.orders + 1
 	}
 	return r

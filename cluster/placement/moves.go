@@ -10,17 +10,40 @@ type draft struct {
 	*view
 	next    *Table
 	changed bool
+	usable  map[NodeID]bool // it can take copies
+	held    map[NodeID]int  // how many shards it should hold
+}
+
+func (v *view) draft() *draft {
+	d := &draft{view: v, next: v.table.next(), usable: make(map[NodeID]bool), held: make(map[NodeID]int)}
+	for _, m := range v.table.Members {
+		usable := v.up(m.ID) && !m.Leaving
+		for _, c := range v.nodes[m.ID].Copies {
+			usable = usable && !c.Unfit
+		}
+		d.usable[m.ID] = usable
+	}
+	for _, group := range v.table.Groups[:v.table.Meta()] {
+		for _, id := range group.Want {
+			d.held[id.Node()]++
+		}
+	}
+	return d
 }
 
 // nextTable returns nil if the Table should stay as it is.
 func (v *view) nextTable() *Table {
-	d := &draft{view: v, next: v.table.next()}
+	d := v.draft()
 	d.tidy()
+	moving := d.moving()
 	// Repairs come before balance. The meta group is first, because all other repairs need it.
 	for _, move := range []func(g int){d.repair, d.balance} {
-		for g := d.next.Meta(); g >= 0 && d.moving() < maxMoves; g-- {
+		for g := d.next.Meta(); g >= 0 && moving < maxMoves; g-- {
 			if d.leaders[g].Leads {
 				move(g)
+			}
+			if d.changed {
+				moving = d.moving()
 			}
 		}
 	}
@@ -34,7 +57,7 @@ func (v *view) nextTable() *Table {
 func (d *draft) tidy() {
 	for g, group := range d.table.Groups {
 		for _, id := range group.Old {
-			if d.ready(g) && !d.leaders[g].includes(id) {
+			if d.removed(g, id) {
 				d.next.Groups[g].Old, d.changed = without(d.next.Groups[g].Old, id), true
 			}
 		}
@@ -51,25 +74,25 @@ func (d *draft) tidy() {
 	}
 }
 
+// removed reports whether Raft no longer counts on a copy. Its files are deleted then, so the word of one node
+// is not enough.
+func (d *draft) removed(g int, old CopyID) bool {
+	want := d.table.Groups[g].Want
+	return d.ready(g) && !d.leaders[g].includes(old) && 2*count(want, func(id CopyID) bool {
+		c, _ := d.copy(g, id)
+		return d.follows(g, id, d.leaders[g]) && c.includes(id) && !c.includes(old)
+	}) > len(want)
+}
+
 // moving counts the groups that fill a new copy. One that waits for a node that is down holds up nobody.
 func (d *draft) moving() (n int) {
 	for g, group := range d.next.Groups {
-		filling := func(id CopyID) bool { return d.usable(id.Node()) && !slices.Contains(d.leaders[g].Voters, id) }
+		filling := func(id CopyID) bool { return d.usable[id.Node()] && !slices.Contains(d.leaders[g].Voters, id) }
 		if d.leaders[g].Leads && slices.ContainsFunc(group.Want, filling) {
 			n++
 		}
 	}
 	return n
-}
-
-// usable reports whether a node can take copies.
-func (d *draft) usable(node NodeID) bool {
-	for _, c := range d.nodes[node].Copies {
-		if c.Unfit {
-			return false
-		}
-	}
-	return d.up(node) && d.next.stays(node)
 }
 
 // repair gives a group the right number of copies, on nodes that stay and have not been down for long.
@@ -103,20 +126,15 @@ func (d *draft) balance(g int) {
 	}
 	weight := func(id CopyID) int {
 		if id == d.leaders[g].ID { // among equals move a follower, which no device notices
-			return 2*d.held(id.Node()) - 1
+			return 2*d.held[id.Node()] - 1
 		}
-		return 2 * d.held(id.Node())
+		return 2 * d.held[id.Node()]
 	}
 	from := slices.MaxFunc(want, func(a, b CopyID) int { return weight(a) - weight(b) })
-	if d.held(from.Node()) >= d.held(to)+2 {
+	if d.held[from.Node()] >= d.held[to]+2 {
 		d.drop(g, from)
 		d.put(g, to)
 	}
-}
-
-// held returns how many shards a node should hold.
-func (d *draft) held(node NodeID) int {
-	return count(d.next.Groups[:d.next.Meta()], func(g Group) bool { return slices.Contains(g.Want, g.On(node)) })
 }
 
 // emptiest returns the best node for another copy of a group, or "".
@@ -125,7 +143,7 @@ func (d *draft) emptiest(g int) (best NodeID) {
 	for _, m := range d.next.Members {
 		id := group.On(m.ID)
 		free := id == "" || slices.Contains(group.Old, id) && d.runs(g, id)
-		if free && d.usable(m.ID) && (best == "" || d.held(m.ID) < d.held(best)) {
+		if free && d.usable[m.ID] && (best == "" || d.held[m.ID] < d.held[best]) {
 			best = m.ID
 		}
 	}
@@ -135,6 +153,9 @@ func (d *draft) emptiest(g int) (best NodeID) {
 func (d *draft) drop(g int, id CopyID) {
 	group := &d.next.Groups[g]
 	group.Want, group.Old, d.changed = without(group.Want, id), append(group.Old, id), true
+	if g != d.next.Meta() {
+		d.held[id.Node()]--
+	}
 }
 
 // put wants a copy on a node. If the node still has an old one, that is kept.
@@ -145,4 +166,7 @@ func (d *draft) put(g int, node NodeID) {
 		id = newCopy(node, d.next.Version)
 	}
 	group.Want, group.Old, d.changed = append(group.Want, id), without(group.Old, id), true
+	if g != d.next.Meta() {
+		d.held[node]++
+	}
 }

@@ -87,18 +87,20 @@ func (p *Planner) view(now time.Duration, t *Table) *view {
 	}
 	v := &view{Planner: p, now: now, table: t, leaders: make([]Copy, len(t.Groups))}
 	for g, group := range t.Groups {
-		for _, id := range slices.Concat(group.Want, group.Old) {
-			if c, ok := v.copy(g, id); ok && c.Leads && c.Term >= v.leaders[g].Term && v.confirmed(g, c) {
-				v.leaders[g] = c
+		all, most := slices.Concat(group.Want, group.Old), 0
+		for _, id := range all {
+			c, ok := v.copy(g, id)
+			if !ok || !c.Leads {
+				continue
+			}
+			// A claim to lead counts only as far as the other copies bear it out.
+			follows := func(id CopyID) bool { return v.follows(g, id, c) }
+			if n := count(all, follows); n > most && 2*count(c.Voters, follows) > len(c.Voters) {
+				v.leaders[g], most = c, n
 			}
 		}
 	}
 	return v
-}
-
-// confirmed reports whether a majority of its voters are in the term in which c claims to lead.
-func (v *view) confirmed(g int, c Copy) bool {
-	return 2*count(c.Voters, func(id CopyID) bool { return v.follows(g, id, c) }) > len(c.Voters)
 }
 
 func (v *view) follows(g int, id CopyID, leader Copy) bool {
@@ -112,6 +114,11 @@ func (v *view) up(node NodeID) bool {
 }
 
 func (v *view) steady(node NodeID) bool {
+	for g, leader := range v.leaders {
+		if c := v.nodes[node].Copies[g]; c.Leads && c.ID != leader.ID {
+			return false // it has lost a shard since its last Report, and has probably stopped
+		}
+	}
 	return v.up(node) && v.now-v.nodes[node].upSince >= steadyAfter
 }
 

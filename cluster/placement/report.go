@@ -17,9 +17,8 @@ type Copy struct {
 	Applied uint64 `json:"applied,omitempty"` // index in the Raft log
 
 	// Leads says that it leads, has committed an entry in its term, and is sure that there is no later leader.
-	// Only then the other fields are set.
 	Leads    bool     `json:"leads,omitempty"`
-	Voters   []CopyID `json:"voters,omitempty"`
+	Voters   []CopyID `json:"voters,omitempty"` // as far as this copy knows
 	Learners []CopyID `json:"learners,omitempty"`
 	// Ticket is good for one Order. It is 0 while an Order is carried out, and then a new number.
 	Ticket uint64 `json:"ticket,omitempty"`
