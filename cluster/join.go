@@ -28,7 +28,7 @@ var (
 type newcomer struct {
 	waitsFor atomic.Pointer[string]
 
-	mu       sync.Mutex // guards the rest; held while the node enters, so that it tells nobody that it has no cluster
+	mu       sync.Mutex // guards the rest
 	founding *placement.Founding
 	missedBy *sighting // a node that has looked for a member of this name here
 }
@@ -43,7 +43,7 @@ func (c *Cluster) answerAsNewcomer(req request) (answer, error) {
 	if req.Op != opHello {
 		return answer{}, overview.ErrUnavailable
 	}
-	return answer{Sees: n.founding.Sees(req.From.ID)}, nil
+	return answer{Sees: n.founding.Sees()}, nil
 }
 
 // join returns nil when the node is a member, and an error if it never will be.
@@ -80,7 +80,6 @@ func (c *Cluster) runsElsewhere(ctx context.Context, m placement.Member, run str
 func (c *Cluster) tryToJoin(waited time.Duration) error {
 	n, addresses := &c.newcomer, slices.Clone(c.cfg.Seeds)
 	n.mu.Lock()
-	n.founding.Begin()
 	if n.missedBy.within(time.Minute) {
 		addresses = append(addresses, n.missedBy.address)
 	}
@@ -126,34 +125,33 @@ func (c *Cluster) joinThrough(address string) error {
 	if err != nil {
 		return err
 	}
-	c.newcomer.mu.Lock()
-	defer c.newcomer.mu.Unlock()
-	if !listed() || !c.newcomer.founding.MayEnter() {
+	if !listed() {
 		return errAskAgain
 	}
-	return c.enterLocked(a.State)
+	return c.enter(a.State)
 }
 
 // found forms a cluster if this node is the one to do so.
 func (c *Cluster) found(seeds map[string]placement.Seed, waited time.Duration) error {
 	n := &c.newcomer
 	n.mu.Lock()
-	defer n.mu.Unlock()
 	founders, err := n.founding.Decide(seeds)
+	missed := n.missedBy.within(time.Minute)
+	n.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	if n.missedBy.within(time.Minute) || len(founders) < placement.Copies && waited < listenFirst {
+	if missed || len(founders) < placement.Copies && waited < listenFirst {
 		return errAskAgain
 	}
 	table := placement.NewTable(founders, c.cfg.Shards)
 	if err := table.Check(c.cfg.Shards); err != nil {
 		return err
 	}
-	return c.enterLocked(&state{ID: rand.Text(), First: table, Table: table})
+	return c.enter(&state{ID: rand.Text(), First: table, Table: table})
 }
 
-func (c *Cluster) enterLocked(s *state) error {
+func (c *Cluster) enter(s *state) error {
 	if err := c.dir.saveState(s); err != nil {
 		return err
 	}

@@ -16,32 +16,22 @@ type Seed struct {
 
 // Founding is the state of a node that belongs to no cluster. The node asks all seeds in rounds. If one has a
 // cluster, the node joins that. A cluster is formed only if all seeds answer, none has one, and all see the
-// same seeds; and only by the seed with the first name. It is not safe for concurrent use.
+// same seeds; and only by the seed with the first name.
+//
+// A founder that returns with an empty disk has a new NodeID. The others see that only in a later round, so they
+// can no longer be about to enter its first cluster when it forms another.
+//
+// A Founding is not safe for concurrent use.
 type Founding struct {
-	self    NodeID
-	sees    []NodeID
-	callers []NodeID
-	spoilt  bool
+	self NodeID
+	sees []NodeID
 }
 
 // NewFounding returns the state of a node that has just started.
 func NewFounding(self NodeID) *Founding { return &Founding{self: self} }
 
-// Begin begins a round of questions.
-func (f *Founding) Begin() { f.spoilt = false }
-
-// Sees tells a caller that this node has no cluster, and returns the seeds of its last round if all answered.
-func (f *Founding) Sees(caller NodeID) []NodeID {
-	if !slices.Contains(f.callers, caller) {
-		f.callers, f.spoilt = append(f.callers[max(0, len(f.callers)-4*MaxMembers):], caller), true
-	}
-	return f.sees
-}
-
-// MayEnter reports whether the node may enter a cluster of which it has heard in this round. It may not if it
-// has told a new node meanwhile that it has none. That may be the founder, back with an empty disk, who now
-// forms another cluster while the news of its first one is still on the way.
-func (f *Founding) MayEnter() bool { return !f.spoilt }
+// Sees returns the seeds of the last round, if all of them answered and had no cluster.
+func (f *Founding) Sees() []NodeID { return f.sees }
 
 // Decide ends a round in which no seed had a cluster. It takes their answers by address, and returns the
 // founders if this node must form the cluster now. Otherwise the error says what the node waits for.

@@ -64,7 +64,7 @@ func (n *modelSeed) step(nodes map[string]*modelSeed, names []string, r *rand.Ra
 		case other.cluster != "":
 			n.answers[name], n.heardOf = Seed{}, other.cluster
 		default:
-			n.answers[name] = Seed{Member: Member{ID: other.self, Address: name}, Sees: other.Sees(n.self)}
+			n.answers[name] = Seed{Member: Member{ID: other.self, Address: name}, Sees: other.Sees()}
 		}
 		return
 	}
@@ -72,11 +72,10 @@ func (n *modelSeed) step(nodes map[string]*modelSeed, names []string, r *rand.Ra
 		if _, err := n.Decide(n.answers); err == nil {
 			n.cluster = n.self
 		}
-	} else if n.MayEnter() {
+	} else {
 		n.cluster = n.heardOf
 	}
 	n.answers, n.heardOf = map[string]Seed{}, ""
-	n.Begin()
 }
 
 func TestDecideSaysWhy(t *testing.T) {
