@@ -121,7 +121,8 @@ func (t *trace) add(e broker.TraceEvent) {
 		kept.QoS = new(e.QoS)
 	}
 	if m := e.Message; m != nil {
-		kept.MessageID, kept.Bytes, kept.Payload = headOf(m.ID), len(m.Payload), headOf(m.Payload)
+		kept.MessageID = headOf(strings.TrimSuffix(m.ID, "+")) // package push marks the IDs of topics and broadcasts so
+		kept.Bytes, kept.Payload = len(m.Payload), headOf(m.Payload)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -151,3 +151,16 @@ func TestTracePayloads(t *testing.T) {
 		}
 	})
 }
+
+// TestTraceNamesPush checks that an event has the ID under which the receipt is found.
+func TestTraceNamesPush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &tracedNode{caller: caller{t, newSmallNode(t).Handler()}}
+		n.get("messages?subscribe=t", new(Fetched))
+		n.news("0s")
+		_, answer := n.ask("POST", "/v1/push", `{"to":{"topic":"t"},"payload":"x"}`, "", true)
+		if id := n.news("1s").Events[0].MessageID; !strings.Contains(answer, `"id":"`+id+`"`) {
+			t.Errorf("got the ID %q, want that in %s", id, answer)
+		}
+	})
+}
