@@ -28,6 +28,13 @@
 // itself acknowledged at least a second before the kill. A QoS 1 message may arrive again for each
 // time that its publisher has sent it.
 //
+// # Pushes and webhooks
+//
+// TestKillJob, TestKillSchedule and TestKillWebhook use the HTTP API as a product does, and kill the server
+// in the middle of the work. Afterwards no device may have been skipped. A second copy is allowed only
+// for a connected device whose turn was not over. A webhook's product must have got every acknowledged
+// message, in order, and a repetition under the same number.
+//
 // # Files cut short
 //
 // After a kill, TestCutFile cuts some bytes off the end of the newest log file in the data

@@ -22,6 +22,8 @@ type server struct {
 	binary string
 	data   string // value of the --data flag
 	port   int
+	api    string   // value of the --api flag
+	env    []string // further variables
 
 	cmd     *exec.Cmd
 	exit    chan struct{} // closed when cmd has ended
@@ -44,7 +46,7 @@ func newServer(binary, data string, choose func(n int) int) (*server, error) {
 			continue
 		}
 		_ = ln.Close()
-		return &server{binary: binary, data: data, port: port}, nil
+		return &server{binary: binary, data: data, port: port, api: "off"}, nil
 	}
 	return nil, errors.New("no free port between 10,000 and 30,000")
 }
@@ -54,10 +56,11 @@ func (s *server) address() string { return "127.0.0.1:" + strconv.Itoa(s.port) }
 // start runs the program. It returns a channel that gets one value: nil when the program is ready,
 // or the reason why it never will be.
 func (s *server) start() (<-chan error, error) {
-	s.cmd = exec.Command(s.binary, "serve", "--listen", "mqtt://"+s.address(), "--api", "off", "--data", s.data)
+	s.cmd = exec.Command(s.binary, "serve", "--listen", "mqtt://"+s.address(), "--api", s.api, "--data", s.data)
 	// Clients are away for a long time. These limits let their messages wait without slowing down
 	// the publishers.
 	s.cmd.Env = append(os.Environ(), "HOLDFAST_BROKER_MAX_QUEUED_MESSAGES=100000", "HOLDFAST_BROKER_MAX_QUEUED_BYTES=256MiB")
+	s.cmd.Env = append(s.cmd.Env, s.env...)
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
