@@ -61,7 +61,7 @@ func talkToGateway(t *testing.T, o *doorOwner, tag string, cmd *exec.Cmd) {
 	device.waitForLine(t, "inbox/door-7 "+long+"\n")
 	o.wantAnswer("too long")
 	for _, qos := range []byte{2, 1, 0} {
-		text := fmt.Sprint(tag, " QoS ", qos)
+		text := strings.Repeat(fmt.Sprint(tag, " QoS ", qos), 50) // the answer takes several writes
 		o.await(o.mqtt.Publish("all/doors", qos, false, text))
 		o.wantAnswer(text)
 	}
