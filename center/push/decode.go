@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Requests are read with the second version of Go's JSON package, which takes a quarter of the time. It is
+// Requests are read with the second version of Go's JSON package, which is several times faster. It is
 // stricter than the first. So whatever it refuses is read again by decode, which has the last word and
 // explains what is wrong.
 
@@ -19,6 +19,19 @@ var knownFieldsOnly = jsonv2.RejectUnknownMembers(true)
 // decodeFlawless reports whether it has read body into v. If not, v may be filled in part.
 func decodeFlawless(body []byte, v any) bool {
 	return jsonv2.Unmarshal(body, v, knownFieldsOnly) == nil
+}
+
+// decodeFlawed reads a request that decodeFlawless has refused. Package json mends half a surrogate pair,
+// which would make a name that of somebody else.
+func decodeFlawed(body []byte, r *Request) *Fault {
+	if f := decode(body, r); f != nil {
+		return f
+	}
+	var raw struct{ To json.RawMessage }
+	if json.Unmarshal(body, &raw) == nil && raw.To != nil && !jsontext.Value(raw.To).IsValid(jsontext.AllowDuplicateNames(true)) {
+		return fault(Wrong, "to", "a name is not valid Unicode: it has half a surrogate pair")
+	}
+	return nil
 }
 
 // DecodeRequests reads a list of at most most requests. Each one that is wrong is nil, and has an error in

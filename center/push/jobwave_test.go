@@ -2,6 +2,7 @@ package push_test
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -195,5 +196,36 @@ func TestBroadcastStoreFails(t *testing.T) {
 		c := n.crowd("d", 50)
 		defer c.leave()
 		c.want(t, "x", 50)
+	})
+}
+
+// censor is a hook that rejects the payload "bad", and signs all others.
+type censor struct{}
+
+func (censor) ID() string { return "censor" }
+
+func (censor) OnPublish(p *broker.Publication) broker.Interception {
+	if string(p.Payload) == "bad" {
+		return broker.Reject
+	}
+	p.Payload = []byte(string(p.Payload) + ", seen")
+	return broker.Pass
+}
+
+// TestBroadcastHooks lets no job go round the hooks. The second one has QoS 0, and waits for its window.
+func TestBroadcastHooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := memory.New()
+		n := &node{t: t, Service: push.New(push.Config{Store: disk, Log: slog.New(slog.DiscardHandler)})}
+		n.broker = broker.New(broker.Config{Store: disk, Tracker: n, Hooks: []broker.Hook{censor{}}})
+		n.Start(n.broker)
+		defer n.stop()
+		c := n.crowd("d", 30, everybody)
+		defer c.leave()
+		n.wantJob(n.push(`{"to":{"broadcast":true},"payload":"bad","rate":10}`).ID, push.JobFailed, 0)
+		n.wantJob(n.push(`{"to":{"broadcast":true},"payload":"good","qos":0,"window":"00:10-01:00 UTC"}`).ID, push.JobWaiting, 0)
+		time.Sleep(11 * time.Minute)
+		c.want(t, "bad", 0)
+		c.want(t, "good, seen", 30)
 	})
 }

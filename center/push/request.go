@@ -75,7 +75,7 @@ func DecodeRequest(body []byte) (*Request, error) {
 		return r, nil
 	}
 	*r = Request{}
-	if f := decode(body, r); f != nil {
+	if f := decodeFlawed(body, r); f != nil {
 		return nil, f
 	}
 	return r, nil

@@ -31,6 +31,7 @@ func TestBadRequest(t *testing.T) {
 		{`{"payload":"x"}`, Missing, "to", "say who"},
 		{`{"to":{"device":"a","topic":"t"},"payload":"x"}`, Wrong, "to", "device, topic"},
 		{`{"to":{"device":7},"payload":"x"}`, Wrong, "to.device", "is a JSON number, but must be a string"},
+		{`{"to":{"device":"\ud800"},"payload":"x"}`, Wrong, "to", "not valid Unicode"},
 		{`{"to":{"devices":"a"},"payload":"x"}`, Wrong, "to.devices", "must be a list"},
 		{`{"to":{"devices":[]},"payload":"x"}`, Missing, "to.devices", "empty"},
 		{`{"to":{"devices":["a","b#"]},"payload":"x"}`, Wrong, "to.devices[1]", "b#"},
@@ -102,7 +103,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add([]byte(`{"TO":{"device":"\ud800"},"payload": 1 ,"ttl":1,"ttl":2}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r, err := DecodeRequest(body)
-		if want := new(Request); (decode(body, want) == nil) != (err == nil) || err == nil && !reflect.DeepEqual(r, want) {
+		if want := new(Request); (decodeFlawed(body, want) == nil) != (err == nil) || err == nil && !reflect.DeepEqual(r, want) {
 			t.Errorf("got %+v, %v, want %+v as package json reads it", r, err, want)
 		}
 		if all := flawlessRequests([]byte("["+string(body)+"]"), 1); all != nil && !reflect.DeepEqual(all[0], r) {
