@@ -38,7 +38,7 @@ func TestPushManual(t *testing.T) {
 		var cmd *exec.Cmd
 		switch kind {
 		case "run":
-			code = regexp.MustCompile(`(mosquitto_[ps]ub) `).ReplaceAllString(code, "$1 -p "+n.port+" ")
+			code = regexp.MustCompile(`(mosquitto_(?:pub|sub|rr)) `).ReplaceAllString(code, "$1 -p "+n.port+" ")
 			code = regexp.MustCompile(`bin/holdfast (apikey \w+|\w+)`).ReplaceAllString(code, "bin/holdfast $1 --api http://"+n.api)
 			cmd = exec.CommandContext(t.Context(), "bash", "-e", "-c", code)
 		case "python":
