@@ -21,7 +21,7 @@ import (
 func withLeader(t *testing.T, f func(t *testing.T, c *testCluster, first served)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, 1)
+		c := newCluster(t, 0).form(3, 1)
 		first := c.leader()
 		must(t, set(first.Store, "before", "1"))
 		f(t, c, first)
@@ -82,7 +82,7 @@ func TestWriteThatIsNotCommitted(t *testing.T) {
 
 func TestWriteThatIsCommittedAfterAll(t *testing.T) {
 	withLeader(t, func(t *testing.T, c *testCluster, first served) {
-		synctest.Wait()
+		time.Sleep(DefaultTimeout)
 		first.node.deaf.Store(true)
 		if set(first.Store, "k", "arrived") == nil {
 			t.Error("got success without an answer, want an error")
@@ -93,13 +93,21 @@ func TestWriteThatIsCommittedAfterAll(t *testing.T) {
 	})
 }
 
+// campaign starts an election, as a leader does that hands over.
+func (n *testNode) campaign() *member {
+	m := n.groups[0].member.Load()
+	_, err := m.pass(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raftProtocol}}, nil)
+	must(n.c.t, err)
+	return m
+}
+
 // A late TimeoutNow starts an election while the leader's lease runs. The harness checks the Tenures.
 func TestElectionWithinLease(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("voter restarts ", restart), func(t *testing.T) {
 			withLeader(t, func(t *testing.T, c *testCluster, first served) {
 				candidate, voter := c.others(first.node)[0], c.others(first.node)[1]
-				synctest.Wait()
+				time.Sleep(DefaultTimeout)
 				candidate.cut.Store(true) // only the voter knows how long the lease is
 				time.Sleep(DefaultTimeout * 9 / 10)
 				first.node.cut.Store(true)
@@ -108,9 +116,7 @@ func TestElectionWithinLease(t *testing.T) {
 					voter.kill()
 					voter.start()
 				}
-				m := candidate.groups[0].member.Load()
-				_, err := m.pass(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raftProtocol}}, nil)
-				must(t, err)
+				m := candidate.campaign()
 				synctest.Wait()
 				if m.State() != raft.Leader || !first.Holds() {
 					t.Errorf("got a %v and a lease %v, want a second leader within the lease", m.State(), first.Holds())

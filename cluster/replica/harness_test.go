@@ -19,8 +19,9 @@ import (
 // testCluster has nodes in one process, connected by pipes. In a synctest bubble its time-outs take no
 // real time, and do not depend on how busy the machine is.
 type testCluster struct {
-	t     *testing.T
-	nodes []*testNode
+	t       *testing.T
+	nodes   []*testNode
+	timeout time.Duration
 
 	mu        sync.Mutex
 	listeners map[string]*pipeListener // by node and service
@@ -47,15 +48,18 @@ type testNode struct {
 	health atomic.Pointer[badger.CopyHealth]
 }
 
-func newCluster(t *testing.T, nodes, shards int) *testCluster {
-	c := &testCluster{t: t, listeners: make(map[string]*pipeListener), tenures: make(map[int][]served)}
+func newCluster(t *testing.T, timeout time.Duration) *testCluster {
+	return &testCluster{t: t, timeout: timeout, listeners: make(map[string]*pipeListener), tenures: make(map[int][]served)}
+}
+
+func (c *testCluster) form(nodes, shards int) *testCluster {
 	var ids []string
 	for range nodes {
 		ids = append(ids, c.add(shards).start().id)
 	}
 	for _, n := range c.nodes {
 		for _, g := range n.groups {
-			must(t, g.Bootstrap(ids))
+			must(c.t, g.Bootstrap(ids))
 		}
 	}
 	return c
@@ -76,7 +80,7 @@ const (
 
 func (n *testNode) start() *testNode {
 	n.host = NewHost(Config{
-		Network: n, CopyRate: testRate, segment: testSegment,
+		Network: n, Timeout: n.c.timeout, CopyRate: testRate, segment: testSegment,
 		Logger:  slog.New(slog.NewTextHandler(n.c.t.Output(), nil)).With("node", n.name),
 		Address: func(id string) string { return strings.Split(id, "/")[0] },
 		wall:    func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },

@@ -44,9 +44,7 @@ func (m *member) lead() {
 		case <-m.ctx.Done():
 		}
 	}
-	if m.Err() == nil { // without a checkpoint, the next start has more to apply
-		_ = m.await(m.ctx, func() raft.Future { return m.Snapshot() })
-	}
+	_ = m.await(m.ctx, func() raft.Future { return m.Snapshot() }) // without it, the next start has more to apply
 }
 
 // hold runs one Tenure. It returns nil if that was lost, and otherwise who should have the next one.
@@ -168,7 +166,8 @@ func (m *member) transfer(h handOver) {
 		err = m.await(m.ctx, func() raft.Future { return m.LeadershipTransferToServer(id, raft.ServerAddress(id)) })
 	}
 	// The election may still need this node's vote.
-	for began := uptime(); err == nil && m.Leader() == "" && recent(began, m.cfg.Timeout) && pause(m.ctx, m.cfg.tick()/10); {
+	for began := uptime(); err == nil && m.Leader() == "" && recent(began, m.cfg.Timeout) && m.Err() == nil; {
+		pause(m.ctx, 10*time.Millisecond)
 	}
 	if h.result != nil {
 		h.result <- err

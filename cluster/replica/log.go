@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/segment"
 )
 
 // segmentBytes is the size of a file of the log.
@@ -39,7 +40,8 @@ func openLog(r *Raft, dir string) (*diskLog, error) {
 		return nil, err
 	}
 	list := new(segmentList)
-	w, err := wal.Open(dir, wal.WithSegmentSize(int(r.cfg.segment)), wal.WithLogger(libraryLog(r.log)), wal.WithMetaStore(list))
+	w, err := wal.Open(dir, wal.WithSegmentSize(int(r.cfg.segment)), wal.WithLogger(libraryLog(r.log)), wal.WithMetaStore(list),
+		wal.WithSegmentFiler(segment.NewFiler(dir, new(logFiles))))
 	if err != nil {
 		return nil, errors.Join(err, list.Close())
 	}

@@ -22,6 +22,9 @@ const (
 	snapshotVersion = 1
 )
 
+// cachedEntries is how many of the newest entries are kept in memory.
+const cachedEntries = 24
+
 // Raft is a member of a Raft group, with its log and its connections. A server's address is its ID.
 type Raft struct {
 	*raft.Raft
@@ -88,7 +91,7 @@ func (r *Raft) start(fsm raft.FSM, snapshots raft.SnapshotStore) error {
 	if err := r.entries.follow(snapshots); err != nil {
 		return err
 	}
-	cached, err := raft.NewLogCache(16, r.entries)
+	cached, err := raft.NewLogCache(cachedEntries, r.entries)
 	if err != nil {
 		return err
 	}
@@ -195,6 +198,9 @@ func (r *Raft) note(promise time.Duration) note {
 
 // await waits for a future of the library, which knows no contexts.
 func (r *Raft) await(ctx context.Context, start func() raft.Future) error {
+	if err := r.Err(); err != nil { // a Raft that is shutting down may never answer
+		return err
+	}
 	result := make(chan error, 1)
 	go func() { result <- start().Error() }()
 	select {

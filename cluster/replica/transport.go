@@ -76,7 +76,27 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, q *raf
 			p.level = asked
 		}
 	})
+	if n := len(q.Entries); r.shard != nil && n > 0 {
+		t.spare(q.Entries[n-1].Index)
+	}
 	return nil
+}
+
+// spareStep is by how much spare can delay a commit, twice at most.
+const spareStep = 20 * time.Millisecond
+
+// spare lets a follower rest that has just stored the entry sent, if others were faster to form the
+// majority. It then takes several entries with one sync. The rest ends when the others fall behind.
+func (t *transport) spare(sent uint64) {
+	r, due := t.r, sent
+	for range 5 {
+		if r.CommitIndex() < due || r.shard.serving.Load() == nil {
+			return
+		}
+		if due = r.LastIndex(); due > sent+cachedEntries/2 || !pause(r.ctx, spareStep) {
+			return
+		}
+	}
 }
 
 // awaitPeer waits until a heartbeat shows that a member can store entries again. The library would

@@ -49,14 +49,14 @@ func (s *Store) bounds() bounds {
 // long enough for most cancellations, and at most for all of it.
 func (s *Store) next(b *batch, lim bounds, timer *time.Timer) bool {
 	q, half := s.q, s.opts.CommitDelay/2
-	ticked := time.Since(s.took) >= half
+	ticked, onBeat := time.Since(s.took) >= half && s.untilBeat() == 0, false
 	for {
 		q.mu.Lock()
 		if ticked {
 			q.aged, q.mark = q.mark, q.tail
 		}
 		aged := q.aged
-		if q.urgent > 0 || q.live >= q.many || q.closed || s.opts.CommitDelay < 0 {
+		if onBeat || q.urgent > 0 || q.live >= q.many || q.closed || s.opts.CommitDelay < 0 {
 			aged = q.tail
 		}
 		q.state = committing
@@ -77,8 +77,20 @@ func (s *Store) next(b *batch, lim bounds, timer *time.Timer) bool {
 		}
 		state := q.state
 		q.mu.Unlock()
-		ticked = q.rest(state, timer, half)
+		if wait := s.untilBeat(); wait > 0 {
+			ticked, onBeat = false, q.rest(state, timer, wait)
+		} else {
+			ticked, onBeat = q.rest(state, timer, half), false
+		}
 	}
+}
+
+// untilBeat returns how long a leader goes on collecting operations, or 0 if CommitDelay decides.
+func (s *Store) untilBeat() time.Duration {
+	if s.leads == nil || s.leads.backlog {
+		return 0
+	}
+	return s.leads.beat.next(time.Now(), s.took)
 }
 
 // rest waits until the queue needs the committer. While operations are being collected, it waits
@@ -104,6 +116,7 @@ func (s *Store) commit(b *batch) {
 		defer l.copy.mu.Unlock()
 		l.copy.checkSpace(b.bytes)
 		s.q.setFull(s.Refuses())
+		defer l.committed(b, time.Now())
 	} else {
 		s.checkSpace(b.bytes)
 	}

@@ -1,6 +1,9 @@
 package badger
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // CopyLog is the replicated log of a shard, as its leader sees it. It must be safe for concurrent use.
 type CopyLog interface {
@@ -20,6 +23,16 @@ type CopyLog interface {
 type leading struct {
 	copy *Copy
 	log  CopyLog
+
+	// Owned by the committer.
+	beat    beat
+	backlog bool // the last batch was full
+}
+
+// committed records what a batch has taken.
+func (l *leading) committed(b *batch, began time.Time) {
+	l.beat.observe(time.Since(began))
+	l.backlog = b.bytes >= copyBatch
 }
 
 // Lead returns a Store that writes through log. The Copy must have all committed batches. The Store
@@ -36,6 +49,7 @@ func (c *Copy) Lead(log CopyLog) (*Store, error) {
 		return nil, fmt.Errorf("read %s: %w", s.opts.Dir, err)
 	}
 	s.prepare()
+	s.q.many = max(s.opts.MaxBatch/4, 1)
 	s.q.setFull(s.Refuses())
 	s.q.countOn(c.base.q)
 	s.start()

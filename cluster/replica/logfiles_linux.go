@@ -1,0 +1,15 @@
+package replica
+
+import (
+	"os"
+	"syscall"
+)
+
+// Sync leaves out the file's times, which would cost a second write.
+func (f *logFile) Sync() error {
+	for {
+		if err := syscall.Fdatasync(int(f.Fd())); err != syscall.EINTR { //nolint:errorlint // it is a bare Errno
+			return os.NewSyscallError("fdatasync", err)
+		}
+	}
+}
