@@ -116,8 +116,8 @@ func (a *api) ready(n *Node) {
 	if n.keys != nil {
 		a.server.SetKeys(n.keys) // first, so that nothing can be used without them
 	}
-	if n.disk != nil {
-		a.server.SetStore(n.disk)
+	if tools := n.storeTools(); tools != nil {
+		a.server.SetStore(tools)
 	}
 	if n.load != nil {
 		a.server.SetLoad(n.load)

@@ -146,9 +146,7 @@ func (n *Node) register(metrics prometheus.Registerer) error {
 	if n.member != nil {
 		shown.Sources = append(shown.Sources, n.member)
 	}
-	if n.disk != nil {
-		shown.Store = n.disk
-	}
+	shown.Store = n.storeTools()
 	if n.load != nil {
 		shown.Load = n.load
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/holdfast-mqtt/holdfast/center"
+	"github.com/holdfast-mqtt/holdfast/cluster"
 	"github.com/holdfast-mqtt/holdfast/internal/datadir"
 	"github.com/holdfast-mqtt/holdfast/node/config"
 	"github.com/holdfast-mqtt/holdfast/storage/badger"
@@ -27,6 +28,8 @@ const storeUsage = `Usage:
 The data directory is that of --data, HOLDFAST_DATA or the configuration file (--config, HOLDFAST_CONFIG), as with
 'holdfast serve'. The node that uses it must be stopped. For a running node use --api: the node then does the work
 itself and goes on serving. 'restore' always needs a stopped node.
+
+In a cluster, 'stats' and 'check' read the copies that one node has, and 'backup --api' saves the whole cluster.
 
 Examples:
   holdfast store stats --data /var/lib/holdfast
@@ -78,7 +81,13 @@ func addStoreFlags(fs *pflag.FlagSet, api bool) *storeFlags {
 
 // load returns the configuration. Only the data directory and the settings of storage matter here.
 func (f *storeFlags) load() (*config.Config, error) {
-	c, err := config.Load(f.fs, os.Environ())
+	settings := pflag.NewFlagSet(f.fs.Name(), pflag.ContinueOnError)
+	f.fs.VisitAll(func(flag *pflag.Flag) {
+		if flag.Name != "cluster" { // a switch here, and an address in the settings
+			settings.AddFlag(flag)
+		}
+	})
+	c, err := config.Load(settings, os.Environ())
 	if err == nil && c.Data == config.InMemory {
 		err = errors.New("data: \"memory\" is no directory: name one with --data")
 	}
@@ -103,7 +112,7 @@ func (f *storeFlags) open(ctx context.Context, stdio Stdio) (storeTool, int) {
 	if err != nil {
 		return nil, configError(stdio, name, err)
 	}
-	d, err := openStopped(ctx, c, newLogger(stdio.Err, "error", "text"))
+	d, err := openDirectory(ctx, c, newLogger(stdio.Err, "error", "text"))
 	if err != nil {
 		return nil, failure(stdio, name, err)
 	}
@@ -115,6 +124,8 @@ func openStopped(ctx context.Context, c *config.Config, log *slog.Logger) (*data
 	switch info, err := os.Stat(c.Data); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("data directory %s is not there", c.Data)
+	case cluster.HasDirectory(c.Data):
+		return nil, fmt.Errorf("data directory %s belongs to a node of a cluster: ask a running node with --api", c.Data)
 	case err == nil && info.IsDir():
 		tables, _ := filepath.Glob(filepath.Join(c.Data, "*.sst")) // if there are tables, it is a damaged data directory
 		if _, err := os.Stat(filepath.Join(c.Data, "MANIFEST")); errors.Is(err, fs.ErrNotExist) && len(tables) == 0 {
@@ -122,12 +133,26 @@ func openStopped(ctx context.Context, c *config.Config, log *slog.Logger) (*data
 		}
 	}
 	d, err := datadir.Open(ctx, c, log)
+	return d, adviseInUse(c, err)
+}
+
+// openDirectory is like openStopped, but also takes the directory of a cluster's node.
+func openDirectory(ctx context.Context, c *config.Config, log *slog.Logger) (storeTool, error) {
+	if !cluster.HasDirectory(c.Data) {
+		return openStopped(ctx, c, log)
+	}
+	d, err := datadir.OpenStopped(c, log)
+	return d, adviseInUse(c, err)
+}
+
+// adviseInUse names the node's API if err means that the node runs.
+func adviseInUse(c *config.Config, err error) error {
 	if errors.Is(err, badger.ErrInUse) {
 		api := c.API
 		if api == "off" {
 			api = config.Default().API
 		}
-		return nil, fmt.Errorf("data directory %s is %w: if that is a running node, add --api %s (its API), or stop it", c.Data, badger.ErrInUse, apiURL(api))
+		return fmt.Errorf("data directory %s is %w: if that is a running node, add --api %s (its API), or stop it", c.Data, badger.ErrInUse, apiURL(api))
 	}
-	return d, err
+	return err
 }

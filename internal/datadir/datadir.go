@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/holdfast-mqtt/holdfast/center"
+	"github.com/holdfast-mqtt/holdfast/cluster"
 	"github.com/holdfast-mqtt/holdfast/node/config"
 	"github.com/holdfast-mqtt/holdfast/storage/badger"
 )
@@ -30,6 +31,9 @@ type Dir struct {
 // Open opens the data directory that c names, and creates it if it does not exist. This may take
 // some seconds. The caller must close the Dir.
 func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Dir, error) {
+	if cluster.HasDirectory(c.Data) {
+		return nil, fmt.Errorf("data directory %s belongs to a node of a cluster: start it with --cluster and --join, or choose another --data", c.Data)
+	}
 	d := &Dir{watchers: make(map[string]func(uint64))}
 	o := Options(c)
 	o.Logger, o.Progress = log, d.progress
@@ -112,8 +116,9 @@ func (d *Dir) progress(what string, keys uint64) {
 }
 
 // Stats implements center.Store.
-func (d *Dir) Stats() center.StoreStats {
-	st := d.Store.Stats()
+func (d *Dir) Stats() center.StoreStats { return statsOf(d.Store.Stats()) }
+
+func statsOf(st badger.Stats) center.StoreStats {
 	out := center.StoreStats{
 		Commits: st.Batches, Entries: st.Entries, Cancelled: st.Cancelled, Refused: st.Refused, Reads: st.Reads,
 		Corrupt: st.Corrupt, GCRuns: st.GCRuns, Errors: st.Errors,
