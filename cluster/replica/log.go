@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,10 +24,10 @@ type diskLog struct {
 	r   *Raft
 	dir string
 
-	mu      sync.Mutex   // held during writes
-	since   atomic.Int64 // uptime at which the running write began; 0 if there is none
-	synced  atomic.Int64 // uptime at which entries were last stored; 0 if none were
-	written atomic.Int64 // bytes of entries since the log was opened
+	turn    chan struct{} // full during a write
+	since   atomic.Int64  // uptime at which the running write began; 0 if there is none
+	synced  atomic.Int64  // uptime at which entries were last stored; 0 if none were
+	written atomic.Int64  // bytes of entries since the log was opened
 }
 
 func openLog(r *Raft, dir string) (*diskLog, error) {
@@ -45,12 +44,12 @@ func openLog(r *Raft, dir string) (*diskLog, error) {
 	if err != nil {
 		return nil, errors.Join(err, list.Close())
 	}
-	return &diskLog{WAL: w, r: r, dir: dir}, nil
+	return &diskLog{WAL: w, r: r, dir: dir, turn: make(chan struct{}, 1)}, nil
 }
 
 func (l *diskLog) write(f func() error) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.turn <- struct{}{}
+	defer func() { <-l.turn }()
 	l.since.Store(int64(uptime()))
 	defer l.since.Store(0)
 	err := l.r.Err()

@@ -112,8 +112,8 @@ func (q *queue) rest(state waiting, timer *time.Timer, d time.Duration) (ticked 
 // commit writes a batch and records the results. tellLoop passes them to the Commits.
 func (s *Store) commit(b *batch) {
 	if l := s.leads; l != nil {
-		l.copy.mu.Lock()
-		defer l.copy.mu.Unlock()
+		l.copy.mu.lock()
+		defer l.copy.mu.unlock()
 		l.copy.checkSpace(b.bytes)
 		s.q.setFull(s.Refuses())
 		defer l.committed(b, time.Now())

@@ -31,15 +31,22 @@ var highKey = metaKey(metaHigh, "")
 type Copy struct {
 	base *Store // looks after the files, and takes no calls
 
-	mu      sync.Mutex // guards these and recent; a leader holds it until its batch is committed or undone
-	high    uint64     // no write of a later batch is in the database or in recent
-	changes []change   // memory for Apply
+	mu      turn     // guards these and recent; a leader holds it until its batch is committed or undone
+	high    uint64   // no write of a later batch is in the database or in recent
+	changes []change // memory for Apply
 
 	leader   atomic.Pointer[Store]     // nil if there is none
 	spaceMu  sync.Mutex                // guards space
 	flushing atomic.Pointer[time.Time] // start of the running write to the database; nil if there is none
 	syncMu   sync.Mutex                // guards base.synced
 }
+
+// turn is a mutex that may be held while waiting for other nodes. Waiters get it in order, and do not
+// stop the fake clock of a test.
+type turn chan struct{}
+
+func (t turn) lock()   { t <- struct{}{} }
+func (t turn) unlock() { <-t }
 
 // OpenCopy is like Open for the directory of a shard. It ignores o.Sync.
 func OpenCopy(ctx context.Context, o Options) (*Copy, error) {
@@ -51,7 +58,7 @@ func OpenCopy(ctx context.Context, o Options) (*Copy, error) {
 	}
 	s.prepare()
 	s.maintain()
-	c := &Copy{base: s}
+	c := &Copy{base: s, mu: make(turn, 1)}
 	s.copy = c
 	err = s.db.View(func(txn *bdb.Txn) (err error) {
 		c.high, err = getNumber(txn, highKey)
@@ -66,8 +73,8 @@ func OpenCopy(ctx context.Context, o Options) (*Copy, error) {
 
 // Apply makes the writes of a committed batch. The Copy keeps batch, which must not change.
 func (c *Copy) Apply(index uint64, batch []byte) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.mu.lock()
+	defer c.mu.unlock()
 	changes, err := appendDecoded(c.changes, batch)
 	if err != nil {
 		return fmt.Errorf("%w: batch %d: %w", ErrLayout, index, err)
@@ -114,10 +121,10 @@ func (c *Copy) flushLocked() error {
 
 // Sync forces all committed batches onto the disk. After that the log need not keep them.
 func (c *Copy) Sync() error {
-	c.mu.Lock()
+	c.mu.lock()
 	c.checkSpace(spaceBytes)
 	err := c.flushLocked()
-	c.mu.Unlock()
+	c.mu.unlock()
 	if err != nil {
 		return err
 	}
@@ -156,14 +163,14 @@ func (c *Copy) Usage(ctx context.Context) (Usage, error) { return c.base.Usage(c
 
 // view calls walk with all committed batches. still is as with Backup.
 func (c *Copy) view(still func() error, walk func(*bdb.Txn) error) error {
-	c.mu.Lock()
+	c.mu.lock()
 	err := c.flushLocked()
 	txn := c.base.db.NewTransaction(false)
 	defer txn.Discard()
 	if err == nil && still != nil {
 		err = still()
 	}
-	c.mu.Unlock()
+	c.mu.unlock()
 	if err != nil {
 		return err
 	}

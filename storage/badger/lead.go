@@ -38,8 +38,8 @@ func (l *leading) committed(b *batch, began time.Time) {
 // Lead returns a Store that writes through log. The Copy must have all committed batches. The Store
 // must be closed before the next call.
 func (c *Copy) Lead(log CopyLog) (*Store, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.mu.lock()
+	defer c.mu.unlock()
 	if err := c.flushLocked(); err != nil {
 		return nil, err
 	}
