@@ -199,6 +199,20 @@ func TestDiskIsFull(t *testing.T) {
 	})
 }
 
+func TestCopyStaysOpenWithoutSpace(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		n := first.node
+		m := n.groups[0].member.Load()
+		n.health.Store(&badger.CopyHealth{Full: true, NoSpace: true})
+		m.fail(syscall.ENOSPC)
+		time.Sleep(5 * DefaultTimeout)
+		_, err := m.data.Usage(t.Context())
+		must(t, err)
+		n.health.Store(nil)
+		wantValue(t, c.moveTo(n), "before", "1")
+	})
+}
+
 func TestDiskFails(t *testing.T) {
 	withLeader(t, func(t *testing.T, c *testCluster, s served) {
 		for errno, role := range []string{syscall.EIO: "stopped", syscall.ENOSPC: "follower"} {

@@ -70,10 +70,15 @@ func (m *member) open() error {
 
 func (m *member) close() error {
 	err := m.Close()
-	m.inUse.Lock()
-	defer m.inUse.Unlock()
 	if m.data != nil {
 		m.host.retire(m)
+		for m.Raft.Raft != nil && m.health().NoSpace { // closing would write through a memory map, and risk SIGBUS
+			if !pause(m.group.closing, m.cfg.tick()) {
+				break // the log has everything, and a copy that is removed frees space
+			}
+		}
+		m.inUse.Lock()
+		defer m.inUse.Unlock()
 		err = errors.Join(err, m.data.Close())
 	}
 	return err
@@ -130,11 +135,16 @@ func (m *member) watch() {
 	}
 }
 
-func (m *member) examine() (t trouble) {
+func (m *member) health() badger.CopyHealth {
 	h := m.data.Health()
 	if m.cfg.health != nil {
 		m.cfg.health(&h)
 	}
+	return h
+}
+
+func (m *member) examine() (t trouble) {
+	h := m.health()
 	if h.Broken != nil {
 		m.fail(h.Broken)
 	}

@@ -3,6 +3,7 @@ package badger
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -88,15 +89,21 @@ func (c *Copy) Apply(index uint64, batch []byte) error {
 		c.changes = changes[:0]
 	}
 	c.high = max(c.high, index)
-	if c.base.recent.bytes < copyRecent || c.checkSpace(copyRecent) == reserve {
+	if c.base.recent.bytes < copyRecent {
 		return nil
 	}
-	return c.flushLocked()
+	if err := c.flushLocked(); !errors.Is(err, errReserveUsed) { // without space no new batches come, so recent keeps the last ones
+		return err
+	}
+	return nil
 }
 
 // flushLocked writes recent to the database. The log has it all, so a crash in between does no harm.
 func (c *Copy) flushLocked() error {
 	s := c.base
+	if !s.recent.empty() {
+		c.checkSpace(spaceBytes) // at once: other shards and other programs fill the disk, too
+	}
 	if err := s.mayWrite(); err != nil || s.recent.empty() {
 		return err
 	}
@@ -122,7 +129,6 @@ func (c *Copy) flushLocked() error {
 // Sync forces all committed batches onto the disk. After that the log need not keep them.
 func (c *Copy) Sync() error {
 	c.mu.lock()
-	c.checkSpace(spaceBytes)
 	err := c.flushLocked()
 	c.mu.unlock()
 	if err != nil {
@@ -188,7 +194,7 @@ type CopyHealth struct {
 
 // Health returns the state of the disk. It does not wait for writes.
 func (c *Copy) Health() CopyHealth {
-	left := c.checkSpace(0)
+	left := c.checkSpace(spaceBytes)
 	h := CopyHealth{Full: left != plenty, NoSpace: left == reserve, Damaged: c.base.scrub.places.Load() > 0}
 	if broken := c.base.broken.Load(); broken != nil {
 		h.Broken = *broken
@@ -206,5 +212,6 @@ func (c *Copy) KeepExpired(keep bool) { c.base.scrub.paused.Store(keep) }
 // Stats is like Store.Stats. It includes all Stores that have led the Copy.
 func (c *Copy) Stats() Stats { return cmp.Or(c.leader.Load(), c.base).Stats() }
 
-// Close closes the directory, without a Sync. A Store from Lead must be closed first.
+// Close closes the directory, without a Sync. A Store from Lead must be closed first. Badger
+// writes a table when it closes, so the process may die if Health reports NoSpace.
 func (c *Copy) Close() error { return c.base.Close() }
