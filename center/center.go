@@ -251,6 +251,12 @@ func (s *Server) warning() string {
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 	switch State(s.state.Load()) {
 	case Ready:
+		if c := s.cluster.Load(); c != nil && !(*c).InTouch() {
+			e := errNoMajority
+			e.Message = "this node has not joined its cluster, or reaches no majority of it: 'holdfast nodes' says why"
+			writeError(w, e)
+			return
+		}
 		if l := s.loaded(); l.Refusing {
 			e := errOverload
 			e.Message = "overloaded: load is " + l.Name + ", by " + l.Cause

@@ -12,6 +12,7 @@ import (
 
 // clusterMember is what the API needs of package cluster.
 type clusterMember interface {
+	InTouch() bool
 	Status(ctx context.Context) overview.Cluster
 	Remove(ctx context.Context, name string, force bool) error
 }

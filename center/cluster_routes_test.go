@@ -18,6 +18,12 @@ func (fakeCluster) Status(context.Context) overview.Cluster {
 	return overview.Of("site", "n3", placement.NewTable([]placement.Member{{ID: "n3/a", Address: "<b>:1"}}, 2), nil)
 }
 
+func (fakeCluster) InTouch() bool { return true }
+
+type cutOff struct{ fakeCluster }
+
+func (cutOff) InTouch() bool { return false }
+
 func (fakeCluster) Remove(_ context.Context, name string, force bool) error {
 	if force {
 		return nil
@@ -41,7 +47,10 @@ func TestClusterRoutes(t *testing.T) {
 	s.SetState(Ready)
 	check("GET", "/v1/cluster", "40420")
 	check("GET", "/console/cluster", "runs alone")
+	s.SetCluster(cutOff{})
+	check("GET", "/readyz", "50320")
 	s.SetCluster(fakeCluster{})
+	check("GET", "/readyz", `"ready"`)
 	check("GET", "/v1/cluster", `"health":"unavailable"`)
 	check("GET", "/console/cluster", "n3 does not answer")
 	check("GET", "/console/cluster", "&lt;b&gt;:1")

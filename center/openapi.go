@@ -307,7 +307,7 @@ var routeTable = []openapi.Route{
 	{Method: "GET", Path: "/healthz", Doc: "Answers as long as the process is alive.", Answer: alive{}},
 	{
 		Method: "GET", Path: "/readyz", Doc: "Says whether the node accepts clients.",
-		Answer: readiness{}, Errors: problems(errStarting, errDraining, errOverload),
+		Answer: readiness{}, Errors: problems(errStarting, errDraining, errOverload, errNoMajority),
 	},
 	{Method: "GET", Path: "/metrics", Doc: "Gives the metrics in Prometheus' text format.", Answer: "", Media: "text/plain"},
 	{Method: "GET", Path: "/openapi.json", Doc: "Gives this description as OpenAPI 3.1.", Answer: map[string]any{}},

@@ -111,6 +111,8 @@ func (c *Cluster) openGroup(g int, lc *localCopy, serve shard.ServeFunc) error {
 		return err
 	}
 	group, err := c.host.Open(g, string(lc.id), c.dir.groupDir(g), func(ctx context.Context, t shard.Tenure) error {
+		c.log.Info("cluster_shard_leading", "shard", g)
+		defer c.log.Info("cluster_shard_released", "shard", g)
 		holds := t.Holds
 		lc.holds.Store(&holds)
 		defer lc.holds.Store(nil)

@@ -36,6 +36,17 @@ func (c *Cluster) Status(ctx context.Context) overview.Cluster {
 	return overview.Of(c.cfg.Name, c.cfg.Node, s.Table, locals)
 }
 
+// InTouch reports whether this node hears from the coordinator, or from the leader of one of its shards. It does
+// not block.
+func (c *Cluster) InTouch() bool {
+	for g := range c.copies {
+		if lc := c.copies[g].Load(); lc != nil && lc.group != nil && lc.group.Status().Leader != "" {
+			return true
+		}
+	}
+	return c.leader.Load().within(callTimeout)
+}
+
 func (c *Cluster) localStatus() overview.Local {
 	l := overview.Local{Release: c.cfg.Release, Advice: c.advice(len(c.states.load().Table.Members)), Copies: make(map[int]overview.LocalCopy)}
 	for g, reported := range c.report().Copies {

@@ -36,7 +36,7 @@ func Of(cluster, node string, t *placement.Table, locals map[placement.NodeID]Lo
 		c.Nodes = append(c.Nodes, n)
 	}
 	for _, n := range c.Nodes {
-		if n.Leaving || slices.ContainsFunc(c.Nodes, func(o Node) bool { return o.Copies >= n.Copies+2 }) {
+		if n.Leaving || slices.ContainsFunc(c.Nodes, func(o Node) bool { return o.Copies >= n.Copies+2 || len(o.Leads) >= len(n.Leads)+2 }) {
 			c.note(Moving)
 		}
 	}

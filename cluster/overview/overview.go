@@ -30,7 +30,7 @@ const (
 type Cluster struct {
 	Name        string   `json:"name"`
 	Node        string   `json:"node" doc:"The node that has answered."`
-	Health      string   `json:"health" doc:"healthy, moving (copies move), degraded (a copy is down or behind), unavailable (a shard has no leader) or joining."`
+	Health      string   `json:"health" doc:"healthy, moving (copies or leaders move), degraded (a copy is down or behind), unavailable (a shard has no leader) or joining."`
 	Coordinator string   `json:"coordinator" doc:"The node that places shards. Empty if there is none."`
 	Advice      []string `json:"advice" doc:"What is wrong, and what to do."`
 	Nodes       []Node   `json:"nodes"`

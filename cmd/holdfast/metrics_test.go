@@ -50,8 +50,9 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if code, _, stderr := run(t, "", "sub", "-h", "127.0.0.1", "-p", port, "-t", "a", "-C", "1"); code != exitOK {
 		t.Errorf("sub: got %d, %s", code, stderr)
 	}
-	want := metricsTable(t, registry)
-	checkMetrics(t, registry)
+	all := withClusterMetrics(t, registry)
+	want := metricsTable(t, all)
+	checkMetrics(t, all)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := n.Run(ended); err != nil {
@@ -60,7 +61,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	reference.Check(t, "metrics.md", "metrics", want, *update)
 }
 
-func metricsTable(t *testing.T, registry *prometheus.Registry) string {
+func metricsTable(t *testing.T, registry prometheus.Gatherer) string {
 	t.Helper()
 	families, err := registry.Gather()
 	if err != nil {

@@ -36,7 +36,7 @@ func TestFlagsArePromised(t *testing.T) {
 
 // checkMetrics compares the metrics and labels that a broker shows with those that dashboards and
 // alerts rely on.
-func checkMetrics(t *testing.T, registry *prometheus.Registry) {
+func checkMetrics(t *testing.T, registry prometheus.Gatherer) {
 	t.Helper()
 	families, err := registry.Gather()
 	if err != nil {

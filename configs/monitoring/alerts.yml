@@ -46,3 +46,28 @@ groups:
         expr: holdfast_webhook_dead_letters > 0
         labels: {severity: warning}
         annotations: {summary: "The webhook {{ $labels.webhook }} of {{ $labels.instance }} has dead letters: replay them within 7 days"}
+      - alert: HoldfastShardWithoutLeader
+        expr: holdfast_shard_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Shard {{ $labels.shard }} has no leader that {{ $labels.instance }} can reach: run holdfast nodes"}
+      - alert: HoldfastClusterNodeDown
+        expr: holdfast_cluster_nodes{state="down"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} misses a node of its cluster: the next failure may stop shards"}
+      - alert: HoldfastClusterWithoutCoordinator
+        expr: holdfast_cluster_coordinated == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has not joined its cluster, or reaches no majority"}
+      - alert: HoldfastShardInTrouble
+        expr: holdfast_shard_trouble == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "The disk or the clock of {{ $labels.instance }} keeps it from serving shard {{ $labels.shard }}"}
+      - alert: HoldfastClusterCertificateExpires
+        expr: holdfast_cluster_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "Renew the certificate of {{ $labels.instance }} with holdfast cluster certs --renew"}

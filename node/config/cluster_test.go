@@ -1,10 +1,13 @@
 package config
 
 import (
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
 )
 
 func TestClusterFlags(t *testing.T) {
@@ -21,13 +24,45 @@ func TestClusterFlags(t *testing.T) {
 		"--join a:1":                       "give --cluster",
 		"--cluster 127.0.0.1:1 --node a/b": "cluster.node:",
 	} {
-		fs := pflag.NewFlagSet("", pflag.ContinueOnError)
-		AddFlags(fs)
-		if err := fs.Parse(strings.Fields(args)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := Load(fs, nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if _, err := Load(flagsOf(t, args), nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", args, err, want)
 		}
 	}
+}
+
+func TestShippedClusterFiles(t *testing.T) {
+	const dir = "../../configs/cluster/"
+	var compose struct {
+		Services map[string]struct {
+			Command     string
+			Environment map[string]string
+		}
+	}
+	text, _ := os.ReadFile(dir + "compose.yaml")
+	if err := yaml.Unmarshal(text, &compose); err != nil {
+		t.Fatal(err)
+	}
+	starts := map[string][]string{"--config " + dir + "holdfast.yaml": nil}
+	for _, name := range []string{"n1", "n2", "n3"} {
+		s := compose.Services[name]
+		var environ []string
+		for key, value := range s.Environment {
+			environ = append(environ, key+"="+value)
+		}
+		starts[s.Command] = environ
+	}
+	for args, environ := range starts {
+		if c, err := Load(flagsOf(t, args), environ); err != nil || !slices.Contains(c.Cluster.Seeds(), c.Cluster.Listen) {
+			t.Errorf("%s: got %v, want a node that is in its own join list", args, err)
+		}
+	}
+}
+
+func flagsOf(t *testing.T, args string) *pflag.FlagSet {
+	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
+	AddFlags(fs)
+	if err := fs.Parse(strings.Fields(args)); err != nil {
+		t.Fatal(err)
+	}
+	return fs
 }
