@@ -5,7 +5,7 @@
 // opens its shards without asking anybody. Four loops run on each node:
 //
 //   - join.go, then contact.go: enters a cluster, and finds the members that gossip has lost
-//   - state.go: fetches a newer state, on nodes that do not get it from Raft
+//   - state.go: fetches a newer state when another node has one
 //   - copies.go: opens and deletes copies as the table says
 //   - lead.go: on the leader of the meta group, runs the planner of package placement
 //

@@ -75,6 +75,7 @@ func TestAllAddressesChange(t *testing.T) {
 func TestWaitingSaysWhy(t *testing.T) {
 	s := newSite(t)
 	n1 := s.start(s.config(1, 1, 2))
+	s.must(replaceFile(n1.dir.path(restoredFile), []byte(`{"k":"a2V5"}`)))
 	advice := func() any { return n1.Status(t.Context()).Advice }
 	s.await("no answer from "+s.address(2), advice)
 	for want, spoil := range map[string]func(*Config){
@@ -88,9 +89,12 @@ func TestWaitingSaysWhy(t *testing.T) {
 		s.await(want, advice)
 		n2.end()
 	}
-	s.start(s.config(2, 1, 2))
+	n2 := s.start(s.config(2, 1, 2))
 	s.healthy(n1, 2)
 	s.logs(n1, "add a third")
+	if got, _ := n2.Get("k"); string(got) != "key" {
+		t.Errorf("got %q, want the value that a restore has left with the founder", got)
+	}
 }
 
 func TestWrongDirectory(t *testing.T) {

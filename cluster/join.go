@@ -148,7 +148,11 @@ func (c *Cluster) found(seeds map[string]placement.Seed, waited time.Duration) e
 	if err := table.Check(c.cfg.Shards); err != nil {
 		return err
 	}
-	return c.enter(&state{ID: rand.Text(), First: table, Table: table})
+	values, err := c.dir.restoredValues()
+	if err != nil {
+		return err
+	}
+	return c.enter(&state{ID: rand.Text(), First: table, Table: table, Values: values})
 }
 
 func (c *Cluster) enter(s *state) error {

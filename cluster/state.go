@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -128,14 +129,26 @@ func (c *Cluster) Changed() <-chan struct{} {
 	return ss.changed
 }
 
-// fetchStates asks nodes that are ahead for their state, unless Raft brings it.
+// believes reports whether this node takes a state from the one at address. While it knows the leader of the meta
+// group, it believes no other. It asks that one although Raft should bring the state: its own disk may be full.
+func (c *Cluster) believes(address string) bool {
+	if meta := c.meta(); meta != nil {
+		if leader := placement.CopyID(meta.Status().Leader); leader != "" {
+			return address == c.addressOf(leader.Node())
+		}
+	}
+	leader := c.leader.Load()
+	return !leader.within(time.Second) || address == leader.address
+}
+
+// fetchStates asks nodes that are ahead for their state.
 func (c *Cluster) fetchStates() {
 	for {
 		select {
 		case <-c.ctx.Done():
 			return
 		case address := <-c.ahead:
-			if meta := c.meta(); meta != nil && meta.Status().Leader != "" {
+			if !c.believes(address) {
 				continue
 			}
 			ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
