@@ -26,7 +26,7 @@ var explanations = map[packet.ReasonCode]struct{ when, remedy string }{
 	packet.ClientIdentifierNotValid:   {"an MQTT 3 client without a Client Identifier asks for a Session that lasts", "give it a Client Identifier, or set Clean Session"},
 	packet.BadUserNameOrPassword:      {"User Name, password or token is wrong", "see [who may connect](../security.md#who-may-connect)"},
 	packet.NotAuthorized:              {"the client must authenticate, or the rules forbid what it wants", "see [what clients may do](../security.md#what-clients-may-do)"},
-	packet.ServerUnavailable:          {"the client could not be authenticated, or its Session could not be read", "try again later. Look at the [log](log.md)"},
+	packet.ServerUnavailable:          {"the client could not be authenticated, its Session could not be read, or no node of the cluster serves its shard", "try again later. Look at the [log](log.md)"},
 	packet.ServerBusy:                 {"the node is overloaded, or too many clients are logging in", "try again later. See [overload](../operations.md#overload)"},
 	packet.Banned:                     {"the client or its address is [banned](../security.md#bans)", "remove it from the list of bans"},
 	packet.ServerShuttingDown:         {"the node is stopping", "connect again after a short random time"},
@@ -41,6 +41,7 @@ var explanations = map[packet.ReasonCode]struct{ when, remedy string }{
 	packet.PacketTooLarge:             {"a packet is larger than the receiver accepts", "send less at once, or raise `broker.max_packet_size`"},
 	packet.QuotaExceeded:              {"a limit is reached: a full mailbox or disk, the limits of an App, or of one client", "see [mailboxes](../operations.md#mailboxes), [a full disk](../operations.md#a-full-disk) and [limits](../security.md#how-many-how-fast)"},
 	packet.AdministrativeAction:       {"an operator has [kicked](../operations.md#to-end-a-clients-connection) the client", "nothing"},
+	packet.UseAnotherServer:           {"the client has asked for [redirects](../cluster-clients.md#redirects), and another node has its Session", "connect to the Server Reference"},
 }
 
 // Every Reason Code that the server can send for a failure is explained in the manual.
@@ -65,7 +66,7 @@ func TestReasonsAreDocumented(t *testing.T) {
 // returnCode returns what an MQTT 3 client finds in CONNACK, or "" if it is not told.
 func returnCode(code packet.ReasonCode) string {
 	switch n, ok := code.V3ReturnCode(); {
-	case code == packet.ServerShuttingDown, code == packet.BadAuthenticationMethod: // not in answer to its CONNECT
+	case code == packet.ServerShuttingDown, code == packet.BadAuthenticationMethod, code == packet.UseAnotherServer: // not in answer to its CONNECT
 		return ""
 	case code == packet.BadUserNameOrPassword: // see conn.deny
 		return "5"

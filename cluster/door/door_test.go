@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 	"github.com/holdfast-mqtt/holdfast/cluster/door/mux"
+	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 	"github.com/holdfast-mqtt/holdfast/internal/memnet"
 )
 
@@ -247,5 +248,19 @@ func TestLyingHome(t *testing.T) {
 			synctest.Wait()
 			wantCount(t, "links", &door.stats.links, 0)
 		})
+	}
+}
+
+// A client without a name gets a shard of its door, else one that is served.
+func TestAnyShard(t *testing.T) {
+	leaders := [shard.Max]shard.Leader{7: {Node: shard.Node{Name: "other"}}}
+	d := &Door{cfg: Config{Shards: shard.Max, Leader: func(n int) shard.Leader { return leaders[n] }}}
+	for _, want := range []int{7, 9} {
+		for range 20 {
+			if got := d.anyShard(); got != want {
+				t.Fatalf("got shard %d, want %d", got, want)
+			}
+		}
+		d.Host(shard.Tenure{Shard: 9, Holds: func() bool { return true }}, nil)
 	}
 }
