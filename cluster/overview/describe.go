@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/placement"
@@ -29,7 +28,7 @@ func Of(cluster, node string, t *placement.Table, locals map[placement.NodeID]Lo
 		n := Node{Name: m.ID.Name(), Address: m.Address, State: Up, Leaving: m.Leaving, Version: local.Release, Leads: []int{}}
 		if !up {
 			n.State = Down
-			c.note(Degraded, fmt.Sprintf("%s does not answer: start it, with an empty disk if need be, or use 'holdfast nodes remove %[1]s'", n.Name))
+			c.note(Degraded, n.Name+" does not answer: "+c.remedy(n.Name))
 		}
 		c.note(Healthy, local.Advice...)
 		n.count(c.Shards)
@@ -41,6 +40,14 @@ func Of(cluster, node string, t *placement.Table, locals map[placement.NodeID]Lo
 		}
 	}
 	return c
+}
+
+// remedy says what to do about a node that is down.
+func (c *Cluster) remedy(name string) string {
+	if c.Health == Unavailable || c.Coordinator == "" {
+		return "start it, and keep its data, which the others may need"
+	}
+	return "start it, with an empty disk if need be, or use 'holdfast nodes remove " + name + "'"
 }
 
 // note lowers the health to that level, and adds the advice that is new.

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/placement"
@@ -36,6 +37,9 @@ func TestHealth(t *testing.T) {
 		}
 		spoil(l, table)
 		c := Of("x", "b", table, l)
+		if keep := strings.Contains(fmt.Sprint(c.Advice), "keep its data"); keep != (c.Health == Unavailable) {
+			t.Errorf("%s: got the advice %q", want, c.Advice)
+		}
 		if got := fmt.Sprint(c.Health, " ", c.Shards[0].Copies[2].State, " ", c.Nodes[2].Lag); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

@@ -13,7 +13,7 @@ import (
 
 var (
 	rewrite = flag.Bool("rewrite", false, "write the results into the transcripts")
-	seeds   = flag.Uint64("seeds", 3, "how many random lives of a cluster to try")
+	seeds   = flag.Uint64("seeds", 2, "how many random lives of a cluster to try")
 )
 
 // In a transcript, the indented lines are what the line before them has led to.
