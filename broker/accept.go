@@ -10,6 +10,7 @@ type Arrival struct {
 	App        *App
 	Message    *Message // borrowed; Accept may change it
 	FromClient bool     // as in Forward
+	Will       bool     // likewise
 	Hops       uint8    // likewise
 
 	Retain      bool     // retain it, and do nothing else
@@ -27,6 +28,9 @@ type Arrival struct {
 func (b *Broker) Accept(sc *Scratch, in *Arrival) Result {
 	a, m := in.App, in.Message
 	p := publishing{sc: sc, Publish: Publish{App: a, Message: m, Deferrer: in.Deferrer}, attended: in.Deferrer != nil, arrival: in}
+	if in.Will {
+		p.attempt = 1
+	}
 	if in.FromClient {
 		if b.IsHome(m.Publisher) {
 			p.sender = a.find(m.Publisher)

@@ -11,12 +11,15 @@ import (
 type Forward struct {
 	App     string
 	Message *Message // not borrowed
-	// Sender names whose messages must keep their order: a Client Identifier, or "" for the server.
+	// Sender names whose messages must keep their order: a Client Identifier, or "" for the server,
+	// whose messages keep it for each Topic Name.
 	Sender string
 	// FromClient means that a connected client has published it. Message.Publisher names the client.
 	FromClient bool
 	// Attended means that somebody waits for the result, and can send the message again.
 	Attended bool
+	// Will means that it is a Will: it goes to whoever takes it, and each shard offers it to the others again.
+	Will bool
 
 	// Without any of the following three, the message is for the shards that have subscribers.
 	Inbox      string // it is only for the home of this Client Identifier
@@ -62,7 +65,7 @@ func (p *publishing) leaves() bool {
 // forward gives the message to the Router.
 func (p *publishing) forward() Result {
 	a, b, m := p.App, p.App.broker, p.Message
-	f := &Forward{App: a.name, Sender: p.willOf, Attended: p.attended, app: a, session: p.Session}
+	f := &Forward{App: a.name, Sender: p.willOf, Attended: p.attended, Will: p.attempt > 0, app: a, session: p.Session}
 	if p.Session != nil {
 		m.Publisher, f.Sender, f.FromClient = p.Session.clientID, p.Session.clientID, true
 	}

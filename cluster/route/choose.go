@@ -30,8 +30,12 @@ func (t *turns) choose(all []members, only string, self int) (chosen []members) 
 	return chosen
 }
 
-// pick gives each shard as many turns as it has connected members. If none has any, each gets one.
+// pick gives each shard as many turns as it has connected members. If none has any, each gets one. Shards
+// that are cut off get none while others have connected members. It changes of.
 func pick(of []members, turn uint64) members {
+	if slices.ContainsFunc(of, func(m members) bool { return m.connected > 0 && !m.cutOff }) {
+		of = slices.DeleteFunc(of, func(m members) bool { return m.cutOff })
+	}
 	connected := uint64(0)
 	for _, m := range of {
 		connected += uint64(m.connected)

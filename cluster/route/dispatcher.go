@@ -1,11 +1,13 @@
 package route
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/fifo"
+	"github.com/holdfast-mqtt/holdfast/broker/topic"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
@@ -14,10 +16,13 @@ const (
 	patience = 10 * time.Second
 	// lastChance is the same for a message that nobody will send again, such as a Will.
 	lastChance = 5 * time.Minute
+	// retryEvery is how often a leftover is offered again.
+	retryEvery = time.Second
 
 	// Bounds in bytes for the messages of a shard that cannot leave yet. Further ones are refused.
 	maxHeld         = 64 << 20
-	maxHeldFleeting = 32 << 20 // for QoS 0
+	maxHeldFleeting = 32 << 20  // for QoS 0
+	maxHeldFinal    = 128 << 20 // see parcel.final
 )
 
 // dispatcher decides where the messages of one shard go, and when. Most leave at once. A message is held
@@ -30,8 +35,10 @@ type dispatcher struct {
 	now   time.Duration // the owner sets it before each call
 
 	held      map[string]*line // by sender
-	heldBytes int
-	stalled   bool // something is held because the table is stale
+	leftovers []*parcel        // left to their groups by ended Sessions, and refused for want of space
+	retried   time.Duration    // when they were last offered
+	heldBytes int              // of both
+	stalled   bool             // something is held because the table is stale
 	ended     bool
 	found     found
 	turns     turns
@@ -53,30 +60,42 @@ type errand struct {
 	blocks int // steps that are under way
 }
 
+// senderOf names the messages among which f must keep its place. The server speaks for many, so each of its
+// Topic Names counts as a sender.
+func senderOf(f *broker.Forward) string { return cmp.Or(f.Sender, f.Message.TopicName) }
+
 // forward takes a message.
 func (d *dispatcher) forward(f *broker.Forward) {
 	e := &errand{parcel: parcel{forward: f, deadline: d.now + patience, reached: shard.Set(f.Skip), matched: f.Skip != 0}}
-	if !f.Attended && f.Message.QoS > 0 {
+	if e.final() {
 		e.deadline = d.now + lastChance
 	}
-	l := d.held[f.Sender]
+	d.admit(e)
+}
+
+// admit sends, holds or refuses e.
+func (d *dispatcher) admit(e *errand) {
+	f, sender := e.forward, senderOf(e.forward)
+	l := d.held[sender]
 	switch {
 	case d.ended:
 		d.refuse(&e.parcel, broker.StoreFailed)
+	case topic.ValidateName(f.Message.TopicName) != nil: // the other node would end the link, again and again
+		d.refuse(&e.parcel, broker.Rejected)
 	case l == nil && !f.Retain && f.Slot == 0 && d.mayRoute(f):
 		d.begin(e)
 		d.release(e)
-	case d.heldBytes > maxHeld, d.heldBytes > maxHeldFleeting && e.fleeting():
+	case d.heldBytes > maxHeldFinal, d.heldBytes > maxHeld && !e.final(), d.heldBytes > maxHeldFleeting && e.fleeting():
 		d.counts.full.Add(1)
 		d.refuse(&e.parcel, broker.QuotaExceeded)
 	default:
 		if l == nil {
 			l = new(line)
-			d.held[f.Sender] = l
+			d.held[sender] = l
 		}
 		l.errands.Push(e)
 		d.heldBytes += e.size()
-		d.advance(f.Sender)
+		d.advance(sender)
 	}
 }
 
@@ -181,10 +200,10 @@ func (d *dispatcher) unblock(e *errand, r broker.Result) {
 	if d.ended {
 		return
 	}
-	if e.blocks--; !r.OK() {
+	if e.blocks--; !r.OK() && !e.forward.Will { // subscribers get a Will even if it is not retained
 		e.refusal = r
 	}
-	d.advance(e.forward.Sender)
+	d.advance(senderOf(e.forward))
 }
 
 // ask sends a query.
@@ -200,6 +219,9 @@ func (d *dispatcher) ask(q *query) {
 // refresh goes on after the table has changed, or time has passed.
 func (d *dispatcher) refresh() {
 	d.follow(d.table.target)
+	if d.now-d.retried >= retryEvery {
+		d.retry()
+	}
 	if d.stalled {
 		d.stalled = false
 		for sender := range d.held {
@@ -208,12 +230,29 @@ func (d *dispatcher) refresh() {
 	}
 }
 
+// retry offers the leftovers again, each to the shard whose turn it is.
+func (d *dispatcher) retry() {
+	for _, p := range d.leftovers {
+		d.heldBytes -= p.size()
+		d.admit(&errand{parcel: parcel{forward: p.forward, deadline: p.deadline}})
+	}
+	d.leftovers, d.retried = nil, d.now
+}
+
+// mayRetry reports whether p is a leftover that can wait. Its publisher has been told that it is safe.
+func (d *dispatcher) mayRetry(p *parcel) bool {
+	return p.refusal == broker.QuotaExceeded && p.final() && p.forward.Group != "" && d.now < p.deadline && d.heldBytes < maxHeldFleeting
+}
+
 // collect deals with the parcels that have their result. The owner calls it after each other method.
 func (d *dispatcher) collect() {
 	for i := 0; i < len(d.done); i++ { // unblock may add some
 		switch p := d.done[i]; {
 		case p.retainFor != nil:
 			d.unblock(p.retainFor, p.refusal)
+		case d.mayRetry(p):
+			d.leftovers = append(d.leftovers, p)
+			d.heldBytes += p.size()
 		default:
 			d.toTell = append(d.toTell, p)
 		}
@@ -223,11 +262,12 @@ func (d *dispatcher) collect() {
 }
 
 // idle reports whether all messages have their result.
-func (d *dispatcher) idle() bool { return len(d.held)+len(d.open) == 0 }
+func (d *dispatcher) idle() bool { return len(d.held)+len(d.leftovers)+len(d.open) == 0 }
 
 // end refuses all messages, those to come too.
 func (d *dispatcher) end() {
 	d.ended = true
+	d.retry()
 	d.outbox.end()
 	for _, l := range d.held {
 		for l.errands.Len() > 0 {

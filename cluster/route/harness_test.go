@@ -26,12 +26,41 @@ type world struct {
 	t       *testing.T
 	routers []*Router
 	homes   [testShards]*testHome
-	stores  [testShards]*memory.Store
+	stores  [testShards]*disk
 	terms   uint64
 
 	mu        sync.Mutex
 	listeners map[string]*pipeListener
 	deaf      map[string]bool // "FROM>TO SERVICE": what is written there gets lost
+}
+
+// disk is a Store that can be too full for messages.
+type disk struct {
+	*memory.Store
+	full atomic.Bool
+}
+
+func (d *disk) Refuses() error {
+	if d.full.Load() {
+		return broker.ErrStoreFull
+	}
+	return nil
+}
+
+func (d *disk) Append(mb broker.Mailbox, e *broker.Entry, c broker.Commit) {
+	if err := d.Refuses(); err != nil {
+		go c.Committed(err)
+		return
+	}
+	d.Store.Append(mb, e, c)
+}
+
+func (d *disk) SetRetained(app, name string, m *broker.Message, c broker.Commit) {
+	if err := d.Refuses(); err != nil {
+		go c.Committed(err)
+		return
+	}
+	d.Store.SetRetained(app, name, m, c)
 }
 
 type testHome struct {
@@ -51,7 +80,7 @@ func inWorld(t *testing.T, test func(w *world)) {
 			w.routers = append(w.routers, r)
 		}
 		for n := range testShards {
-			w.stores[n] = memory.New()
+			w.stores[n] = &disk{Store: memory.New()}
 			w.lead(n, n%3)
 			defer w.depose(n)
 		}

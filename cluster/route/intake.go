@@ -104,7 +104,7 @@ func (in *intake) take(b *broker.Broker, r *received, via sink) {
 	case !again && l.waiting.Len() == 0:
 		in.accept(b, l, r, note, via)
 		return
-	case l.bytes > 2*maxLane:
+	case l.bytes > maxLaneFinal:
 		in.replyTo(r, via).Published(broker.QuotaExceeded)
 		return
 	}
@@ -154,7 +154,7 @@ func (in *intake) accept(b *broker.Broker, l *inlet, r *received, note *broker.N
 	l.message.Borrow()
 	l.arrival = broker.Arrival{
 		App: l.app, Message: &l.message, FromClient: r.flags&parcelFromClient != 0, Hops: r.hops, Retain: r.flags&parcelRetain != 0,
-		Subscribers: r.address&addressSubscribers != 0, Groups: r.groups, Note: note,
+		Subscribers: r.address&addressSubscribers != 0, Groups: r.groups, Note: note, Will: r.flags&parcelWill != 0,
 	}
 	if r.from.id != 0 {
 		l.arrival.Deferrer = &l.reply

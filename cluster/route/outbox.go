@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
@@ -13,9 +14,14 @@ import (
 // refused. QoS 0 is dropped earlier, so that it cannot cause that.
 const (
 	maxLane         = 16 << 20
+	maxLaneModest   = 32 << 20 // for queries and modest senders, so that a few others cannot shut them out
+	maxLaneFinal    = 64 << 20 // see parcel.final
 	maxLaneFleeting = 1 << 20  // while the other shard has no leader
 	maxWireFleeting = 32 << 20 // unwritten for its node, from all shards
 )
+
+// modest is how many bytes a modest sender has under way at most, to all shards together.
+const modest = 64 << 10
 
 // outbox keeps the parcels of one shard until all that they are for have answered, and sends them again to
 // each new leader.
@@ -29,6 +35,8 @@ type outbox struct {
 	lastID uint64
 	open   map[uint64]*parcel
 	done   []*parcel // have their result; the owner takes them from here
+
+	accounts [4096]int // bytes of open parcels, by a hash of their sender; queries are in the first
 }
 
 // lane is the way to one shard.
@@ -37,13 +45,27 @@ type lane struct {
 	bytes int // of open parcels
 }
 
+// bound returns up to how many bytes p may fill a lane.
+func (o *outbox) bound(p *parcel) int {
+	switch {
+	case p.final():
+		return maxLaneFinal
+	case p.query != nil, o.accounts[p.account]+p.size() <= modest:
+		return maxLaneModest
+	}
+	return maxLane
+}
+
 // post sends p to some shards. If there is no space for one of them, none gets it.
 func (o *outbox) post(p *parcel, to shard.Set) {
-	size := p.size()
+	if p.query == nil {
+		p.account = 1 + uint16(xxhash.Sum64String(senderOf(p.forward))%uint64(len(o.accounts)-1))
+	}
+	size, bound := p.size(), o.bound(p)
 	for n := range to.Each() {
 		switch l := &o.lanes[n]; {
 		case !p.fleeting():
-			if l.bytes > 0 && l.bytes+size > maxLane {
+			if l.bytes > 0 && l.bytes+size > bound {
 				p.refusal = broker.QuotaExceeded
 			}
 		case l.via == nil && l.bytes+size > maxLaneFleeting, l.via != nil && l.via.waiting() > maxWireFleeting:
@@ -62,6 +84,7 @@ func (o *outbox) post(p *parcel, to shard.Set) {
 	o.lastID++
 	p.id, p.open = o.lastID, to
 	o.open[p.id] = p
+	o.accounts[p.account] += size
 	for n := range to.Each() {
 		o.lanes[n].bytes += size
 	}
@@ -107,6 +130,7 @@ func (o *outbox) settle(p *parcel, in shard.Set, r broker.Result) {
 	}
 	if p.open &^= in; p.open == 0 {
 		delete(o.open, p.id)
+		o.accounts[p.account] -= p.size()
 		o.done = append(o.done, p)
 	}
 }

@@ -13,6 +13,7 @@ import (
 const (
 	parcelFromClient = 1
 	parcelRetain     = 2
+	parcelWill       = 4
 
 	addressSubscribers = 1
 	addressAgain       = 2
@@ -35,6 +36,7 @@ type parcel struct {
 	reached shard.Set // those that have it
 	matched bool      // somebody there wanted it
 	refusal broker.Result
+	account uint16 // its place in outbox.accounts
 }
 
 // query asks one shard for retained messages.
@@ -59,6 +61,12 @@ func (p *parcel) fleeting() bool {
 	return p.query == nil && p.retainFor == nil && p.forward.Message.QoS == 0
 }
 
+// final reports whether the message must arrive, and nobody would send it again: a Will, or what an ended
+// Session leaves to its group.
+func (p *parcel) final() bool {
+	return p.query == nil && !p.forward.Attended && p.forward.Message.QoS > 0
+}
+
 // result sums up the answers.
 func (p *parcel) result() broker.Result {
 	if p.refusal.OK() && !p.matched {
@@ -77,7 +85,8 @@ func (o *outbox) write(via sink, p *parcel, to shard.Set) {
 	}
 	f := p.forward
 	b := appendNumbers(via.begin(frameParcel), head[:]...)
-	b = appendNumbers(b, flagIf(f.FromClient, parcelFromClient)|flagIf(p.retainFor != nil, parcelRetain), uint64(f.Hops), p.ticket, f.Slot)
+	flags := flagIf(f.FromClient, parcelFromClient) | flagIf(p.retainFor != nil, parcelRetain) | flagIf(f.Will, parcelWill)
+	b = appendNumbers(b, flags, uint64(f.Hops), p.ticket, f.Slot)
 	b = appendMessage(appendText(b, f.App), f.Message)
 	b = appendNumbers(b, uint64(bits.OnesCount64(uint64(to))))
 	for n := range to.Each() {

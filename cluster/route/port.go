@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/broker/topic"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
@@ -53,7 +54,8 @@ func (r *Router) Open(t shard.Tenure) *Port {
 	return p
 }
 
-// Serve tells all nodes that b serves the shard from now on.
+// Serve tells all nodes that b serves the shard from now on. Clients must not reach b before: their
+// subscriptions would be acknowledged while no other shard knows them.
 func (p *Port) Serve(b *broker.Broker) {
 	p.intake.open(b)
 	p.weigh()
@@ -181,6 +183,9 @@ func (p *Port) Forward(f *broker.Forward) { p.dispatch(func(d *dispatcher) { d.f
 
 // Subscribed implements broker.Router.
 func (p *Port) Subscribed(app, filter string, change int) {
+	if topic.ValidateFilter(filter) != nil { // all nodes would refuse the routes of this shard
+		return
+	}
 	p.routes.Lock()
 	defer p.routes.Unlock()
 	p.ledger.count(app, filter, change)
@@ -204,6 +209,10 @@ func (p *Port) Announce(c broker.Commit) {
 
 // Retained implements broker.Router.
 func (p *Port) Retained(q broker.RetainedQuery, done func(broker.RetainedPage, error)) {
+	if topic.ValidateFilter(q.TopicFilter) != nil { // the other node would end the link
+		done(broker.RetainedPage{}, nil)
+		return
+	}
 	if !strings.ContainsAny(q.TopicFilter, "+#") {
 		q.Shard = shard.OfTopic(q.TopicFilter, p.router.cfg.Shards)
 	}

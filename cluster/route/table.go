@@ -141,7 +141,9 @@ func (t *table) match(app, name string, to *found) {
 			to.shards |= shard.Only(n)
 		}
 		for _, g := range to.matches.Shared {
-			to.groups = append(to.groups, v.groups[g])
+			m := v.groups[g]
+			m.cutOff = v.from == nil
+			to.groups = append(to.groups, m)
 		}
 	}
 }

@@ -41,6 +41,7 @@ type members struct {
 	group     string // "$share/{ShareName}/{filter}"
 	shard     int
 	connected int
+	cutOff    bool // the shard has no leader within reach
 }
 
 func newView(from *feed, term, version uint64) *view {
@@ -70,7 +71,7 @@ func (v *view) change(n int, f *fields) error {
 	case text != "" && weight == 0:
 		v.remove(app, text)
 	case text != "":
-		v.add(app, members{text, n, weight - 1})
+		v.add(app, members{group: text, shard: n, connected: weight - 1})
 	case weight == 0:
 		delete(v.exact, hash)
 	default:
