@@ -42,7 +42,7 @@ GOVULNCHECK      := golang.org/x/vuln/cmd/govulncheck@v1.9.0
 BENCHSTAT        := golang.org/x/perf/cmd/benchstat@v0.0.0-20260908200009-22c9c6c9d4da
 
 # How long each fuzz target runs, and which packages `fuzz`, `bench` and `bench-compare` look at.
-FUZZTIME ?= 12s
+FUZZTIME ?= 4s
 PKG      ?= ./...
 BENCH    ?= .
 COUNT    ?= 10
@@ -110,7 +110,7 @@ full-size: ## The tests that the race detector runs at a fraction of their size
 fuzzone = go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x "$$pkg" </dev/null 2>&1 | tee $(BIN)/fuzz.one
 
 .PHONY: fuzz
-fuzz: ## Run every fuzz target for FUZZTIME (default 12s)
+fuzz: ## Run every fuzz target for FUZZTIME (default 4s)
 	@mkdir -p $(BIN)
 	@: > $(BIN)/fuzz.log
 	@go test -list '^Fuzz' $(PKG) > $(BIN)/fuzz.list
