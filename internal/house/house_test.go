@@ -154,6 +154,13 @@ var forbidden = []struct {
 		why:     "chat rooms know no protocol: the fronts translate",
 	},
 	{below: []string{"center"}, imports: []string{module + "storage", module + "hooks", module + "bridge", module + "node", module + "cmd"}, why: "node wires"},
+	{below: []string{"cluster"}, imports: []string{module + "hooks", module + "bridge", module + "center", module + "node", module + "cmd"}, why: "node wires"},
+	{
+		below:   []string{"cluster/door", "cluster/route", "cluster/replica"},
+		imports: []string{module + "cluster"},
+		except:  []string{module + "cluster/shard"},
+		why:     "doors, routes and copies do not know each other",
+	},
 	{below: []string{"bench"}, imports: []string{module + "node", module + "cmd", module + "center", module + "storage", module + "hooks"}, why: "node wires"},
 	{below: []string{"node"}, imports: []string{module + "cmd", module + "bench"}, why: "programs start a node, not the other way round"},
 	{
