@@ -67,6 +67,11 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 	}
 	defer h.close()
 	defer closePort()
+	if err := n.startServices(h); err != nil {
+		h.stopLogins()
+		return err
+	}
+	port.Serve(h.broker) // before the first client, whose SUBSCRIBE must wait for the other shards
 	endConnections, err := n.member.door.host(t, h)
 	if err != nil {
 		h.stopLogins()
@@ -75,12 +80,8 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 	defer endConnections()
 	defer h.stopLogins()
 
-	if err := n.startServices(h); err != nil {
-		return err
-	}
 	n.homes.add(h)
 	defer n.homes.remove(h)
-	port.Serve(h.broker)
 	<-ctx.Done()
 	return nil
 }
