@@ -4,6 +4,7 @@ package crash
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +69,9 @@ func (p *pushes) check() {
 				p.t.Errorf("%s, %s (sleeps: %v): got %d copies, want 1 to %d", m.payload, d.id, d.sleeps, n, most)
 			}
 		}
+		p.until("all receipts of "+m.payload+" are acknowledged", func() bool {
+			return !slices.ContainsFunc(p.call("GET", "/v1/messages/"+m.id, "").Recipients, func(r struct{ Status string }) bool { return r.Status != "acknowledged" })
+		})
 	}
 }
 

@@ -55,7 +55,7 @@ func (s *Store) next(b *batch, lim bounds, timer *time.Timer) bool {
 		if ticked {
 			q.aged, q.mark = q.mark, q.tail
 		}
-		aged := q.aged
+		aged := q.dueLocked()
 		if onBeat || q.urgent > 0 || q.live >= q.many || q.closed || s.opts.CommitDelay < 0 {
 			aged = q.tail
 		}
@@ -91,6 +91,16 @@ func (s *Store) untilBeat() time.Duration {
 		return 0
 	}
 	return s.leads.beat.next(time.Now(), s.took)
+}
+
+// dueLocked returns the position before which operations have waited long enough. If the first of them
+// must be committed together with younger ones, these are due as well: while pushes are acknowledged one
+// after the other, there are always younger ones.
+func (q *queue) dueLocked() uint64 {
+	if spans := q.brackets.spans; q.aged > q.head && len(spans) > 0 && spans[0].start <= q.head {
+		return max(q.aged, spans[0].end)
+	}
+	return q.aged
 }
 
 // rest waits until the queue needs the committer. While operations are being collected, it waits

@@ -33,6 +33,7 @@ type queue struct {
 	pending    map[entryID]uint64
 	brackets   brackets
 	urgent     int      // number of reads, which are taken without delay
+	gets       int      // number of reads of one value, which wait like writes
 	rejected   []reject // for refuseLoop
 	unneeded   []uint64 // bodies whose last reference was that of a cancelled Append
 	look       bool     // the committer should run: to delete bodies, to check the disk space, or to write out recent
@@ -78,6 +79,8 @@ func (q *queue) push(o *op, adds bool) bool {
 		q.pending[entryID{o.mb, o.seq}] = q.tail
 	case opRead:
 		q.urgent++
+	case opGet:
+		q.gets++
 	}
 	q.tail++
 	q.live++
@@ -159,13 +162,17 @@ func (q *queue) signalLocked(s waiting) {
 	notify(q.wake)
 }
 
+// longChain returns how many operations make a chain that may be split. Shorter ones are everyday work:
+// one push to a group has hundreds.
+func (q *queue) longChain() int { return min(64*q.many, 4096) }
+
 // limitLocked returns the position up to which the committer may take operations, at most end.
 //
 // When many goroutines are busy, there may always be an open bracket that overlaps an earlier one:
 // an endless chain. A long chain is therefore split where the earliest open bracket begins.
 func (q *queue) limitLocked(end uint64) uint64 {
 	limit := q.brackets.limit(q.head, end)
-	if limit == q.head && q.tail-q.head >= uint64(q.many) {
+	if limit == q.head && q.tail-q.head >= uint64(q.longChain()) {
 		limit = max(q.head, q.brackets.earliest(end))
 	}
 	return limit
@@ -207,6 +214,9 @@ func (q *queue) cancel(id entryID) (o op, ok bool) {
 	at := q.at(p)
 	o = *at
 	*at = op{}
+	if o.msg != nil && o.msg.ID != "" { // the Tracker's note that it was stored must not be committed without the note of its end
+		q.brackets.keep(span{p, q.tail})
+	}
 	q.live--
 	q.cancelled++
 	q.bytes -= int64(o.cost)

@@ -86,6 +86,6 @@ func (s *Store) Stats() Stats {
 	q := s.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	st.Cancelled, st.Refused, st.PendingOps, st.PendingBytes = q.cancelled, q.refused, q.live, q.bytes
+	st.Cancelled, st.Refused, st.PendingOps, st.PendingBytes = q.cancelled, q.refused, q.live-q.urgent-q.gets, q.bytes // reads end in no commit
 	return st
 }

@@ -36,6 +36,8 @@ func (q *queue) takeLocked(b *batch, lim bounds, end uint64) {
 			delete(q.pending, entryID{o.mb, o.seq})
 		case opRead:
 			q.urgent--
+		case opGet:
+			q.gets--
 		}
 		b.ops = append(b.ops, *o)
 		b.bytes += int64(o.cost)
