@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
@@ -39,7 +40,7 @@ func (n *Node) openHome(settings broker.Config) (*home, error) {
 	h := &home{log: log, store: settings.Store}
 	h.push = newPush(&settings, c, log)
 	if h.presence = newPresence(&settings, c.Broker.Presence, log); h.presence != nil {
-		settings.Hooks = append(settings.Hooks[:len(settings.Hooks):len(settings.Hooks)], h.presence)
+		settings.Hooks = append(slices.Clip(settings.Hooks), h.presence)
 	}
 	h.broker = broker.New(settings)
 	if err := restore(h.broker, c.Data, log); err != nil {

@@ -43,6 +43,11 @@ var libraries = []struct {
 // MQTT. Each scenario has two clients with the same library.
 func TestClientLibraries(t *testing.T) {
 	n := startNode(t)
+	testLibraries(t, func() string { return n.port })
+}
+
+// testLibraries runs the scenarios. port says where the next program connects.
+func testLibraries(t *testing.T, port func() string) {
 	for _, lib := range libraries {
 		t.Run(lib.name, func(t *testing.T) {
 			t.Parallel() // the programs mostly wait: for answers, or for their own threads as libpaho-mqtt does
@@ -51,7 +56,7 @@ func TestClientLibraries(t *testing.T) {
 				t.Run(version, func(t *testing.T) {
 					t.Parallel()
 					p := newPair(fmt.Sprint(lib.short, level), func() *program {
-						return startProgram(t, command, env, n.port, level)
+						return startProgram(t, command, env, port(), level)
 					})
 					if level == 3 {
 						p.present = "0"
