@@ -26,6 +26,7 @@ enum {
 #define MAX_LENGTH UINT32_C(268435455)
 #define SUBSCRIBE_ID 0xFFFFu /* the queue never uses it */
 #define WINDOW 8             /* unacknowledged messages in each direction */
+#define MAX_STRIKES 3        /* connections that one message may end */
 #define READS_PER_POLL 64    /* a server that never pauses must not keep hf_poll from returning */
 
 /* ---- Decoding ---- */
@@ -567,6 +568,7 @@ typedef struct {
 	uint8_t first;  /* byte of its packet */
 	uint8_t awaits; /* the type of the next answer; 0 for QoS 0 */
 	bool in_flight; /* on this connection */
+	uint8_t strikes; /* see blame_messages */
 } entry;
 
 typedef char entry_fits_its_overhead[sizeof(entry) <= HF_QUEUE_OVERHEAD ? 1 : -1];
@@ -693,6 +695,7 @@ static void send_entry(hf_client *c, size_t at, entry *e)
 		e->in_flight = true;
 		store(c, at, e);
 		c->conn.in_flight++;
+		c->conn.alone = e->strikes;
 		c->conn.ack_by = (c->conn.ack_by ? c->conn.ack_by : c->now + ANSWER_MS) + e->payload_size;
 	}
 }
@@ -707,6 +710,8 @@ static bool send_queue(hf_client *c)
 	entry e;
 	for (size_t left = c->queued; left && load(c, at, &e); left -= entry_size(&e)) {
 		if (n->error || n->resume_at || n->in_flight == n->receive_maximum)
+			return false;
+		if (n->in_flight && (n->alone || e.strikes))
 			return false;
 		int error = check_limits(c, &e);
 		if (!error && !e.in_flight)
@@ -731,6 +736,25 @@ static void rewind_queue(hf_client *c, bool session_present)
 			e.id = 0;
 			if (e.awaits == PUBCOMP)
 				e.awaits = PUBREC; /* some servers pass a message on only at PUBREL: better twice than never */
+		}
+		store(c, at, &e);
+	}
+}
+
+/*
+ * After a DISCONNECT that can be the fault of a message, those in flight get a strike and travel alone from then on.
+ * The one that ends MAX_STRIKES connections is given up, or it would keep the device away for ever.
+ */
+static void blame_messages(hf_client *c, uint8_t reason)
+{
+	/* Not authorized, Topic Filter or Name invalid, too large, payload format invalid, RETAIN or QoS not supported. */
+	if (!contains(text("\x87\x8F\x90\x95\x99\x9A\x9B"), reason))
+		return;
+	entry e;
+	for (size_t at = 0; load(c, at, &e); at += entry_size(&e)) {
+		if (e.in_flight && e.awaits != PUBCOMP && ++e.strikes == MAX_STRIKES) {
+			finish(c, at, &e, HF_REFUSED, reason);
+			return;
 		}
 		store(c, at, &e);
 	}
@@ -821,8 +845,9 @@ static void on_publish(hf_client *c, const packet *p)
 		c->config.on_message(c->config.user, m);
 		return;
 	}
-	bool repeated = m->qos == 2 && find_unreleased(c, p->id) < c->unreleased_count; /* v5 [MQTT-4.3.3-10] */
-	bool room = m->qos < 2 || c->unreleased_count < COUNT(c->unreleased);
+	bool known = m->qos == 2 && find_unreleased(c, p->id) < c->unreleased_count; /* v5 [MQTT-4.3.3-10] */
+	bool repeated = known && (c->conn.in.first & DUP); /* without DUP it is of a new Session whose CONNACK was lost */
+	bool room = m->qos < 2 || known || c->unreleased_count < COUNT(c->unreleased);
 	if (!repeated && (c->conn.leave_by || !room || !c->config.on_message(c->config.user, m))) {
 		c->conn.leave_by = earlier(c->conn.leave_by, tick(c) + ANSWER_MS);
 		return;
@@ -830,7 +855,7 @@ static void on_publish(hf_client *c, const packet *p)
 	if (m->offset + m->payload.size < m->total)
 		return;
 	c->conn.took_message = true;
-	if (m->qos == 2 && !repeated)
+	if (m->qos == 2 && !known)
 		c->unreleased[c->unreleased_count++] = p->id;
 	send_queue(c); /* an answer leaves first, so that a power cut between the two repeats the question */
 	send_ack(c, m->qos == 1 ? PUBACK : PUBREC, p->id, 0);
@@ -858,7 +883,7 @@ static void on_ack(hf_client *c, const packet *p)
 		return;
 	}
 	c->conn.in_flight--;
-	if (p->reason == QUOTA_EXCEEDED || p->reason == ID_IN_USE) {
+	if (p->reason == QUOTA_EXCEEDED || p->reason == ID_IN_USE || p->reason == FAILURE) {
 		e.in_flight = false;
 		e.id = 0;
 		store(c, at, &e);
@@ -895,7 +920,10 @@ static void on_packet(hf_client *c, const packet *p)
 		else
 			on_accepted(c, p);
 		break;
-	case DISCONNECT: on_refusal(c, p); break;
+	case DISCONNECT:
+		blame_messages(c, p->reason);
+		on_refusal(c, p);
+		break;
 	case PUBLISH: on_publish(c, p); break;
 	case PUBREL: on_pubrel(c, p); break;
 	case SUBACK: on_suback(c, p); break;
@@ -1054,6 +1082,8 @@ static void open_connection(hf_client *c)
 static void close_connection(hf_client *c, int error, uint8_t next_state)
 {
 	uint8_t reason = c->conn.reason;
+	if (c->state == CONNECTING && !reason)
+		c->subscribed = false; /* this CONNECT may have begun a new Session, which the next CONNACK calls present */
 	if (c->state >= CONNECTING)
 		c->config.transport.close(c->config.transport.context);
 	for (size_t i = 0; i < sizeof c->conn; i++)

@@ -155,10 +155,11 @@ struct hf_connection {
 	uint64_t ack_by;    /* if the server is still silent then, PINGREQ asks whether it is there */
 	uint64_t packet_by; /* the rest of a packet that has begun */
 	uint64_t leave_by;  /* set once a message was declined */
-	uint64_t resume_at; /* the queue pauses, because the server is over its quota */
+	uint64_t resume_at; /* the queue pauses, because the server could not take a message */
 	int error;          /* the first one; hf_poll then closes the connection */
 	uint8_t reason;
 	bool probing, subscribing, took_message;
+	bool alone; /* the message in flight may have ended an earlier connection */
 
 	/* The server's limits; in_flight <= receive_maximum. */
 	uint32_t maximum_packet_size;

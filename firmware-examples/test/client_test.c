@@ -371,6 +371,52 @@ static void test_subscriptions(void)
 	WANT_WRITTEN(subscribe);
 }
 
+/* The server has lost the Session, and the CONNACK that says so is lost too. */
+static void test_lost_connack(void)
+{
+	static const hf_subscription list[] = {{"t", 2}};
+	config.subscriptions = list, config.subscription_count = 1;
+	online();
+	arrive("90 04 ffff 00 02  34 07 0001 't' 0001 00 'a'");
+	cut();
+	answer_connect("");
+	cut();
+	answer_connect(OLD_SESSION);
+	WANT_WRITTEN("82 07 ffff 00 0001 't' 02");
+	arrive("34 07 0001 't' 0001 00 'b'  62 02 0001");
+	WANT_TAKEN("'ab'");
+	WANT(client.unreleased_count, 0);
+}
+
+/* holdfast says 0x80 when it could not store a message. */
+static void test_failing_server_gets_it_again(void)
+{
+	online();
+	publish("a", 1);
+	WANT_WRITTEN("32 07 0001 't' 0001 00 'a'");
+	arrive("40 03 0001 80");
+	WANT(sleep_once(), 10000);
+	WANT_WRITTEN("32 07 0001 't' 0002 00 'a'");
+}
+
+static void test_message_that_ends_each_connection(void)
+{
+	begin();
+	CHECK(!publish("a", 1) && !publish("b", 1) && !publish("c", 1));
+	answer_connect(NEW_SESSION);
+	arrive("e0 01 90");
+	answer_connect(OLD_SESSION);
+	WANT_WRITTEN("3a 07 0001 't' 0001 00 'a'");
+	arrive("40 02 0001");
+	for (int i = 0; i < 2; i++) {
+		WANT_WRITTEN("3a 07 0001 't' 0002 00 'b'");
+		arrive("e0 01 90");
+		answer_connect(OLD_SESSION);
+	}
+	WANT_WRITTEN("3a 07 0001 't' 0003 00 'c'");
+	CHECK(fake.events[HF_SENT] == 2 && fake.error[HF_SENT] == HF_REFUSED);
+}
+
 int main(void)
 {
 	void (*const tests[])(void) = {
@@ -378,6 +424,7 @@ int main(void)
 		test_servers_in_turn, test_backoff, test_fleet_spreads_without_a_seed, test_heartbeat, test_clock_jumps,
 		test_dead_link_is_noticed, test_queue_survives_cuts, test_limits_of_the_server, test_qos_2_arrives_once,
 		test_qos_2_after_restart, test_full_queue_declines, test_large_messages, test_subscriptions,
+		test_lost_connack, test_failing_server_gets_it_again, test_message_that_ends_each_connection,
 	};
 	for (size_t i = 0; i < COUNT(tests); i++) {
 		reset();
