@@ -6,7 +6,7 @@ import (
 	"log"
 
 	"github.com/holdfast-mqtt/holdfast/client"
-	"github.com/holdfast-mqtt/holdfast/client/internal/demo"
+	"github.com/holdfast-mqtt/holdfast/internal/demo"
 )
 
 // A device gets what was pushed while it was away, and answers.

@@ -103,6 +103,14 @@ func TestRealDispatcher(t *testing.T) {
 	}
 }
 
+func TestWill(t *testing.T) {
+	addresses, _ := startNode(t, "mqtt://127.0.0.1:0")
+	watcher := dial(t, Config{Addresses: addresses})
+	wantErr(t, watcher.Subscribe(t.Context(), "gone", 1), nil)
+	dial(t, Config{Addresses: addresses, Will: &Message{TopicName: "gone", Payload: []byte("door"), QoS: 1}}).SetNetwork("")
+	equal(t, "Will", string(nextMessage(t, watcher).Payload), "door")
+}
+
 // brittle is a connection that breaks in the middle of a write after so many bytes.
 type brittle struct {
 	net.Conn

@@ -21,6 +21,7 @@ func TestAcknowledgedAfterHandler(t *testing.T) {
 		p.want(packet.TypePubAck)
 		p.want(packet.TypePubAck)
 		wantErr(s.T, c.Close(), nil)
+		p.want(packet.TypeDisconnect)
 		wantErr(s.T, c.Receive(s.Context(), nil), ErrClosed)
 	})
 }
@@ -66,7 +67,7 @@ func TestSlowReceiver(t *testing.T) {
 	play(t, func(s *stage) {
 		c := s.start()
 		p := s.accept()
-		for range 3000 {
+		for range 6000 {
 			p.push(0, 0, "x")
 		}
 		for range 5 {
@@ -74,7 +75,7 @@ func TestSlowReceiver(t *testing.T) {
 		}
 		equal(s.T, "unread bytes", p.Buffered() > 0, true)
 		wantErr(s.T, c.Subscribe(s.Context(), "a", 1), nil)
-		equal(s.T, "messages", len(s.receive(c)), 3000)
+		equal(s.T, "messages", len(s.receive(c)), 6000)
 		equal(s.T, "errors", len(s.errs), 0)
 	})
 }

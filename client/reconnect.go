@@ -165,6 +165,9 @@ func (c *Client) serve(ctx context.Context, link *conn.Conn) error {
 	}
 	s := newSender(c, link)
 	s.run(ctx)
+	if c.life.Err() == nil {
+		link.Abort(ctx.Err()) // the network has changed, and a DISCONNECT would cancel the Will
+	}
 	link.Close(&packet.Disconnect{})
 	wg.Wait()
 	s.finish()

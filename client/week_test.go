@@ -36,6 +36,7 @@ type phone struct {
 	used               time.Time // when a packet last passed on it
 	radio              time.Time
 	wakeUps            map[string]int
+	tunnels, restarts  int
 }
 
 func (ph *phone) with(f func()) {
@@ -113,12 +114,14 @@ var day = []struct {
 // mobile network, and a restart of 30 s each day.
 func (ph *phone) stepLocked(random *rand.Rand, step time.Duration) {
 	if ph.network == "mobile" && random.Int64N(int64(time.Hour/step)) == 0 {
+		ph.tunnels++
 		ph.tunnelEnd = time.Now().Add(time.Duration(20+random.IntN(160)) * time.Second)
 	}
 	if random.Int64N(int64(24*time.Hour/step)) == 0 {
 		if ph.reachableLocked() {
 			ph.link.Reset()
 		}
+		ph.restarts++
 		ph.link, ph.downEnd = nil, time.Now().Add(30*time.Second)
 	}
 }
@@ -155,6 +158,8 @@ func TestWeekOnAPhone(t *testing.T) {
 		}
 		wantErr(t, c.Close(), nil)
 		ph.wg.Wait()
+		t.Logf("%d tunnels, %d restarts", ph.tunnels, ph.restarts)
+		equal(t, "an eventful week", ph.tunnels >= 20 && ph.restarts >= 3, true)
 		for _, names := range [][]string{{"home"}, {"office"}, {"mobile"}, {"home", "office", "mobile"}} {
 			percent, wakeUps := 100*sum(reached, names)/sum(covered, names), sum(ph.wakeUps, names)/sum(hours, names)
 			result := fmt.Sprintf("%v: reachable %.2f %%, %.1f wake-ups an hour", names, percent, wakeUps)

@@ -11,8 +11,8 @@ import (
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 	"github.com/eclipse/paho.mqtt.golang/packets"
-	"github.com/holdfast-mqtt/holdfast/client/internal/demo"
 	"github.com/holdfast-mqtt/holdfast/client/reach"
+	"github.com/holdfast-mqtt/holdfast/internal/demo"
 )
 
 // Under paho.mqtt.golang, the Dialer opens the connections and a loop takes the place of Paho's own

@@ -9,8 +9,8 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 	"github.com/eclipse/paho.golang/paho/session/state"
-	"github.com/holdfast-mqtt/holdfast/client/internal/demo"
 	"github.com/holdfast-mqtt/holdfast/client/reach"
+	"github.com/holdfast-mqtt/holdfast/internal/demo"
 )
 
 // Under paho.golang, each connection of the Dialer gets a paho.Client, and all share one Session.
