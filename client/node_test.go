@@ -38,7 +38,7 @@ func startNode(t *testing.T, listen ...string) ([]string, *tls.Config) {
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- n.Run(ctx) }()
-	t.Cleanup(func() { stop(); <-ended })
+	t.Cleanup(func() { stop(); wantErr(t, <-ended, nil) })
 	return n.Addresses(), &tls.Config{RootCAs: roots}
 }
 

@@ -51,7 +51,8 @@ func Example_pahoMQTTGolang() {
 			dialer.Accepted()
 			began := time.Now()
 			select {
-			case <-lost:
+			case err := <-lost:
+				log.Print(err)
 			case <-ctx.Done():
 				c.Disconnect(1000)
 			}

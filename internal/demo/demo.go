@@ -21,7 +21,12 @@ func Broker() (url string, stop func()) {
 		panic(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error)
-	go func() { ended <- n.Run(ctx) }()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := n.Run(ctx); err != nil {
+			panic(err)
+		}
+	}()
 	return n.Addresses()[0], func() { cancel(); <-ended }
 }
