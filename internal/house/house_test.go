@@ -161,6 +161,13 @@ var forbidden = []struct {
 		except:  []string{module + "cluster/shard"},
 		why:     "doors, routes and copies do not know each other",
 	},
+	{
+		below: []string{"client"},
+		imports: []string{module + "broker", module + "storage", module + "hooks", module + "cluster", module + "center",
+			module + "bridge", module + "node", module + "cmd", module + "bench", module + "internal"},
+		except: []string{module + "broker/mqtt/packet", module + "broker/topic"},
+		why:    "a device needs the codec and the syntax of topics, not the broker",
+	},
 	{below: []string{"bench"}, imports: []string{module + "node", module + "cmd", module + "center", module + "storage", module + "hooks"}, why: "node wires"},
 	{below: []string{"node"}, imports: []string{module + "cmd", module + "bench"}, why: "programs start a node, not the other way round"},
 	{

@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "write new promises to api/next")
 
 // embedded are the packages that other programs import, as patterns of directories.
 var embedded = []string{
-	"bridge", "bridge/*", "broker", "broker/login", "broker/metric", "broker/mqtt", "broker/netloop", "broker/refusal", "broker/topic", "center", "hooks/*", "node", "node/config", "storage/*",
+	"bridge", "bridge/*", "broker", "broker/login", "broker/metric", "broker/mqtt", "broker/netloop", "broker/refusal", "broker/topic", "center", "client", "client/reach", "hooks/*", "node", "node/config", "storage/*",
 }
 
 // TestGo compares what the packages export, as the compiler has written it down for those who import them.

@@ -8,8 +8,8 @@ import (
 )
 
 // Each client publishes to each client, through our broker and through mosquitto, in every version
-// and QoS. holdfast's pub and sub are Paho's Go clients: paho.mqtt.golang for MQTT 3, paho.golang
-// for 5. Other projects' clients and brokers need nothing from us for that: v3.1.1 [MQTT-7.0.0-2].
+// and QoS. Other projects' clients and brokers need nothing from us for that:
+// v3.1.1 [MQTT-7.0.0-2].
 func TestClientsInteroperate(t *testing.T) {
 	n := startNode(t)
 	brokers := []struct{ name, port string }{{"holdfast", n.port}, {"mosquitto", startMosquitto(t)}}
