@@ -11,7 +11,7 @@ type alarms struct {
 	doze    time.Duration // put the Session to sleep
 	release time.Duration // continue deliveries that are held back: see reconnects.go
 	log     time.Duration // read the broadcast log again after a failure of the Store
-	spare   time.Duration // drop the mailbox if it is not needed: see spareMailbox
+	spare   time.Duration // drop the mailbox if it is not needed, or forget that there was one: see spareMailbox
 }
 
 // first returns the earliest alarm.

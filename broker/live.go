@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"time"
+
 	"github.com/holdfast-mqtt/holdfast/broker/fifo"
 	"github.com/holdfast-mqtt/holdfast/broker/inflight"
 )
@@ -55,6 +57,7 @@ type backlog struct {
 	bytes        int // of queued
 	waitingBytes int
 	jobs         []retainedJob
+	purgedAt     time.Duration // when queued was last searched for expired messages; 0 means never
 }
 
 // asleep reports whether the Session is asleep, and so has no live part.

@@ -28,8 +28,8 @@ func (s *Session) keepMailbox() {
 	s.box.next = inflight.FirstNumber(s.app.broker.deadlines.wallNow().Unix(), next)
 	x := s.more()
 	x.reader, x.log = reader{loaded: s.box.next - 1, sent: s.box.next - 1}, logReader{}
-	if x.emptiedAt != 0 {
-		if now := s.app.broker.deadlines.now(); now < x.emptiedAt+spareMailbox {
+	if x.at.spare != 0 {
+		if now := s.app.broker.deadlines.now(); !rang(&x.at.spare, now) {
 			x.at.spare = now + spareMailbox
 			s.schedule()
 		}
@@ -54,7 +54,8 @@ func (s *Session) dropMailbox() {
 	s.box = box{}
 	s.facts &^= hasMail | mailUnrecorded
 	s.extra.reader, s.extra.log, s.extra.urgent = reader{}, logReader{}, nil
-	s.extra.record, s.extra.emptiedAt = recordState{}, max(s.app.broker.deadlines.now(), 1)
+	s.extra.record = recordState{}
+	s.extra.at.spare = s.app.broker.deadlines.now() + spareMailbox // for keepMailbox; it need not ring
 	if s.extra.will != nil {
 		s.saveRecord(nil) // so that the Will is published if the node goes down
 	}

@@ -86,8 +86,6 @@ type extra struct {
 	record     recordState
 	changes    uint32        // grows with the subscriptions, and with the first mail
 	stored     atomic.Uint32 // changes when the record in the Store was made
-	purgedAt   time.Duration // when the queue was last searched for expired messages; 0 means never
-	emptiedAt  time.Duration // when its last mailbox was dropped; 0 means never
 	sleptAt    int64         // when the connection ended, in ns since 1970; 0 while there is one
 	note       string        // text of the front: see SetNote
 }

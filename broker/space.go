@@ -52,11 +52,10 @@ func (s *Session) purge(sc *Scratch) {
 		return
 	}
 	now := s.app.broker.deadlines.now()
-	x := s.more()
-	if x.purgedAt != 0 && now < x.purgedAt+purgeEvery {
+	if b.purgedAt != 0 && now < b.purgedAt+purgeEvery {
 		return
 	}
-	x.purgedAt = max(now, 1)
+	b.purgedAt = max(now, 1)
 	s.filterQueue(sc, func(it *item) bool { return !it.msg.expired(s.app.broker.cfg.Clock) || it.dup || it.released }, DropExpired)
 }
 
