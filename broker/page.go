@@ -86,7 +86,7 @@ func (p pageRequest) add(sc *Scratch, es []Entry, more bool) {
 		e := &es[i]
 		it := item{
 			msg: e.Message, qos: e.QoS, retain: e.Retain, seq: e.Seq, log: e.Log, ids: e.SubscriptionIDs,
-			released: e.Released, addressed: e.Addressed, dup: e.Seq <= r.sent,
+			released: e.Released, addressed: e.Addressed, dup: e.Seq <= r.sent || e.Urgent && e.Seq <= s.lane().sentAhead(),
 		}
 		r.loaded = e.Seq
 		if s.lane().hasSettled(e.Seq) {

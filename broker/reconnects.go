@@ -27,7 +27,7 @@ func (l *live) acknowledgedSome() {
 // deliveries must wait, or the connection is being closed.
 func (s *Session) countReconnect() bool {
 	x := s.extra
-	if x == nil || !s.persistent() || s.box.count == 0 || s.head() > x.reader.sent {
+	if x == nil || !s.persistent() || s.box.count == 0 || s.head() > x.reader.sent && !x.urgent.repeats() {
 		return true
 	}
 	if !s.client.has(pulls) {

@@ -37,6 +37,7 @@ func (s *Session) makeRecord() *SessionRecord {
 		Next:       max(s.box.next, 1),
 		Head:       s.head(),
 		Sent:       x.reader.sent,
+		SentAhead:  x.urgent.sentAhead(),
 		DropBefore: x.reader.dropBefore,
 		Mail:       s.facts.has(hasMail),
 		Fruitless:  x.reconnects,
@@ -132,7 +133,7 @@ func (s *Session) restore(sc *Scratch, r *SessionRecord) {
 		loaded: max(r.Head, 1) - 1, behind: r.Count > 0, sent: r.Sent, dropBefore: r.DropBefore,
 		mail: uint32(r.MailCount), mailBytes: uint32(r.MailBytes),
 	}
-	x.urgent = newLane(r.Urgent)
+	x.urgent = newLane(r.Urgent, r.SentAhead)
 	x.log = logReader{taken: r.Cursor, cursor: r.Cursor}
 	if !x.reader.behind {
 		x.reader.loaded = s.box.next - 1

@@ -135,7 +135,7 @@ func (s *Session) bequeath(to *Session) bool {
 		loaded: s.head() - 1, behind: true, sent: s.box.next - 1, dropBefore: s.box.next,
 		mail: s.extra.reader.mail, mailBytes: s.extra.reader.mailBytes,
 	}
-	to.extra.urgent = newLane(s.lane().owed())
+	to.extra.urgent = newLane(s.lane().owed(), 0)
 	to.extra.log = logReader{taken: s.extra.log.taken}
 	if s.extra.scans > 0 {
 		to.extra.scans, s.extra.heir = s.extra.scans, to

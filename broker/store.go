@@ -153,6 +153,7 @@ type SessionRecord struct {
 	Next          uint64 // the next entry's Seq, at least 1; LoadSession returns a number larger than any entry's
 	Head          uint64 // all entries before this one are gone
 	Sent          uint64 // entries up to this one may have been sent to the client
+	SentAhead     uint64 // and so may those that are Urgent up to this one; less than 2^56
 	DropBefore    uint64 // entries before this one belong to an older Session: only those Addressed are owed
 	Mail          bool   // the mailbox may hold entries that are Addressed
 	Fruitless     uint8  // reconnects in a row without an acknowledgement

@@ -17,6 +17,7 @@ type fastLane struct {
 	waiting []uint64 // entries that have yet to be sent, in order; some may be gone
 	flying  []item   // sent ahead of their turn, and not acknowledged
 	settled []uint64 // acknowledged while a page was being read, which may still have them
+	sent    uint64   // urgent entries up to this one may have been sent on an earlier connection
 }
 
 // lane returns nil while there are no urgent messages.
@@ -28,11 +29,11 @@ func (l *live) lane() *fastLane {
 }
 
 // newLane returns a lane for the given entries, or nil if there are none.
-func newLane(waiting []uint64) *fastLane {
+func newLane(waiting []uint64, sent uint64) *fastLane {
 	if len(waiting) == 0 {
 		return nil
 	}
-	return &fastLane{waiting: waiting}
+	return &fastLane{waiting: waiting, sent: sent}
 }
 
 // inFlight returns the number of deliveries beside the window. Like all methods of f, it works on nil.
@@ -42,6 +43,18 @@ func (f *fastLane) inFlight() int {
 	}
 	return len(f.flying)
 }
+
+// sentAhead returns f.sent. It is apart from reader.sent because the entries in between were not sent,
+// and so can still expire or be withdrawn.
+func (f *fastLane) sentAhead() uint64 {
+	if f == nil {
+		return 0
+	}
+	return f.sent
+}
+
+// repeats reports whether the next urgent message may have been sent before.
+func (f *fastLane) repeats() bool { return f != nil && len(f.waiting) > 0 && f.waiting[0] <= f.sent }
 
 // find returns the index in flying of the delivery with that Packet Identifier, or -1.
 func (f *fastLane) find(id PacketID) int {
@@ -182,8 +195,7 @@ func (s *Session) completeAhead(sc *Scratch, id PacketID) {
 func (s *Session) groundLane(sc *Scratch) {
 	f := s.lane()
 	if n := f.inFlight(); n > 0 {
-		r := &s.extra.reader
-		r.sent = max(r.sent, f.flying[n-1].seq) // they come again with DUP: v5 [MQTT-3.3.1-1]
+		f.sent = max(f.sent, f.flying[n-1].seq) // they come again with DUP: v5 [MQTT-3.3.1-1]
 		f.waiting, f.flying = f.owed(), nil
 		sc.of(s.app).inflight.add(-n)
 	}
@@ -237,7 +249,7 @@ func (p urgentRequest) sendAll(sc *Scratch, f *fastLane, es []Entry) {
 	for r := &s.extra.reader; len(f.waiting) > 0 && f.waiting[0] <= last; f.waiting = f.waiting[1:] {
 		seq := f.waiting[0]
 		i := slices.IndexFunc(es, func(e Entry) bool { return e.Seq == seq })
-		if i >= 0 && !s.sendAhead(sc, &item{msg: es[i].Message, qos: 1, seq: seq, addressed: true, dup: r.dropBefore <= seq && seq <= r.sent}) {
+		if i >= 0 && !s.sendAhead(sc, &item{msg: es[i].Message, qos: 1, seq: seq, addressed: true, dup: r.dropBefore <= seq && seq <= max(r.sent, f.sent)}) {
 			return
 		}
 	}

@@ -117,3 +117,31 @@ func TestUrgentAtRandom(t *testing.T) {
 		})
 	}
 }
+
+// TestUrgentLeavesOthersUnsent loses the connection while an urgent message is in flight. Those that it has
+// passed were never sent: they come without DUP, and can still expire.
+func TestUrgentLeavesOthersUnsent(t *testing.T) {
+	for _, away := range []time.Duration{time.Millisecond, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newTestBroker(t, broker.Config{MaxInflight: 1})
+			from := b.connect(t, "from")
+			b.connect(t, "c", expiry(never)).detach()
+			from.publish("inbox/c", "plain", 1)
+			from.publish("inbox/c", "stale", 1, func(m *broker.Message) { m.Expires = time.Now().Add(away + 90*time.Second) })
+			from.publish("inbox/c", "a", 1, urgently)
+			b.connect(t, "c", expiry(never)).detach()
+			advance(away)
+			from.publish("inbox/c", "b", 1, urgently)
+			c := b.connect(t, "c", expiry(never))
+			var got []string
+			for next := c.link.take(); len(next) == 1; next = c.link.take() {
+				got = append(got, fmt.Sprint(next[0].payload, ":", next[0].dup))
+				advance(40 * time.Second)
+				c.ack(next[0].id)
+			}
+			if want := []string{"a:true", "b:false", "plain:false"}; !slices.Equal(got, want) {
+				t.Errorf("payloads and DUP after %v: got %q, want %q", away, got, want)
+			}
+		})
+	}
+}

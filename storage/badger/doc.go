@@ -99,7 +99,7 @@
 //	version (1)          1
 //	flags (1)            0 subscriptions, 1 Will, 2 App and Client Identifier (with an S key), 3 Mail, 4 note; the others are 0
 //	App (string), Client Identifier (string)   if bit 2 is set
-//	Mailbox, Expiry, KeepFor, SleptAt, Next, Head, Sent, DropBefore, Fruitless, WillAt (uvarint each)
+//	Mailbox, Expiry, KeepFor, SleptAt, Next, Head, Sent, DropBefore, SentAhead * 256 + Fruitless, WillAt (uvarint each)
 //	subscriptions: how many (uvarint), and each: options (1), Topic Filter (string), identifier (uvarint)
 //	note (string)              if bit 4 is set
 //	Will: delay in ns (uvarint), expiry in ns (uvarint), message

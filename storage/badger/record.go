@@ -45,7 +45,7 @@ func (c *clock) appendRecord(b []byte, key broker.SessionKey, r *broker.SessionR
 	}
 	for _, v := range [...]uint64{
 		uint64(r.Mailbox), uint64(r.Expiry), uint64(r.KeepFor), uint64(r.SleptAt), r.Next, r.Head, r.Sent, r.DropBefore,
-		uint64(r.Fruitless), uint64(r.WillAt),
+		r.SentAhead<<8 | uint64(r.Fruitless), uint64(r.WillAt),
 	} {
 		b = binary.AppendUvarint(b, v)
 	}
@@ -87,8 +87,10 @@ func (c *clock) record(key []byte, b []byte) (broker.SessionKey, *broker.Session
 	}
 	r := &broker.SessionRecord{
 		Mailbox: broker.Mailbox(d.uvarint()), Expiry: d.uvarint32(), KeepFor: d.uvarint32(), Mail: flags&recordMail != 0, SleptAt: int64(d.uvarint()), Next: d.uvarint(),
-		Head: d.uvarint(), Sent: d.uvarint(), DropBefore: d.uvarint(), Fruitless: uint8(d.uvarint()), WillAt: int64(d.uvarint()),
+		Head: d.uvarint(), Sent: d.uvarint(), DropBefore: d.uvarint(),
 	}
+	both := d.uvarint() // one number, so that versions without SentAhead can read the record
+	r.SentAhead, r.Fruitless, r.WillAt = both>>8, uint8(both), int64(d.uvarint())
 	if flags&recordSubscriptions != 0 {
 		r.Subscriptions = decodeSubscriptions(&d)
 	}

@@ -74,12 +74,13 @@ func recordDifference(got, want *broker.SessionRecord) string {
 		Expiry, KeepFor        uint32
 		SleptAt, WillAt        int64
 		Head, Sent, DropBefore uint64
+		SentAhead              uint64
 		Mail                   bool
 		Fruitless              uint8
 		Note                   string
 	}
 	of := func(r *broker.SessionRecord) fields {
-		return fields{r.Mailbox, r.Expiry, r.KeepFor, r.SleptAt, r.WillAt, r.Head, r.Sent, r.DropBefore, r.Mail, r.Fruitless, r.Note}
+		return fields{r.Mailbox, r.Expiry, r.KeepFor, r.SleptAt, r.WillAt, r.Head, r.Sent, r.DropBefore, r.SentAhead, r.Mail, r.Fruitless, r.Note}
 	}
 	if of(got) != of(want) {
 		return fmt.Sprintf("got %+v, want %+v", of(got), of(want))

@@ -40,7 +40,7 @@ func fullRecord() *broker.SessionRecord {
 			{TopicFilter: "$share/g/#"},
 			{TopicFilter: "", ID: 1, Options: topic.NewOptions(0, false, true, 1)},
 		},
-		Next: 1<<63 + 1, Head: 1 << 62, Sent: 1<<62 + 5, DropBefore: 1<<62 + 7, Fruitless: 255, Note: "\x00 ü",
+		Next: 1<<63 + 1, Head: 1 << 62, Sent: 1<<62 + 5, SentAhead: 1<<55 + 3, DropBefore: 1<<62 + 7, Fruitless: 255, Note: "\x00 ü",
 		Will: &broker.Will{
 			Message: &broker.Message{TopicName: "will/ü", Payload: []byte{0, 255}, QoS: 2, Retain: true, Properties: []byte{9, 8}},
 			Delay:   (1<<32 - 1) * time.Second, Expiry: (1<<32 - 2) * time.Second,
