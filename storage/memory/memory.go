@@ -38,7 +38,7 @@ func New() *Store { return NewWithClock(time.Now) }
 func NewWithClock(now func() time.Time) *Store {
 	st := &Store{now: now, seed: maphash.MakeSeed()}
 	for i := range shards {
-		st.records[i].records = make(map[broker.SessionKey]*broker.SessionRecord)
+		st.records[i].records = make(map[broker.SessionKey]*record)
 		st.mailboxes[i].mailboxes = make(map[broker.Mailbox]*mailbox)
 		st.mailboxes[i].cursors = make(map[broker.Mailbox]uint64)
 	}

@@ -2,7 +2,6 @@ package memory
 
 import (
 	"hash/maphash"
-	"slices"
 	"sync"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
@@ -12,7 +11,7 @@ import (
 // it.
 type recordShard struct {
 	mu      sync.Mutex
-	records map[broker.SessionKey]*broker.SessionRecord
+	records map[broker.SessionKey]*record
 	sweep   sweep
 }
 
@@ -48,37 +47,23 @@ func (st *Store) LoadSession(key broker.SessionKey, done func(*broker.SessionRec
 	case stored == nil:
 		done(nil, nil)
 	case ended:
-		st.dropMailbox(stored.Mailbox)
+		st.dropMailbox(stored.mailbox)
 		done(nil, nil)
 	default:
-		r := clone(stored)
+		r := stored.unpack()
 		st.describe(r)
 		done(r, nil)
 	}
 }
 
 // expired reports whether the record is no longer needed.
-func (st *Store) expired(r *broker.SessionRecord) bool {
-	end := r.EndsAt()
-	return end != 0 && st.now().UnixMilli() >= end
-}
-
-// clone copies the stored fields of a record, including everything that the caller may change
-// later.
-func clone(r *broker.SessionRecord) *broker.SessionRecord {
-	c := *r
-	c.Subscriptions = slices.Clone(r.Subscriptions)
-	if r.Will != nil {
-		will := *r.Will
-		c.Will = &will
-	}
-	c.Urgent, c.Received, c.Partial, c.Cursor, c.Count, c.Bytes = nil, nil, nil, 0, 0, 0
-	return &c
+func (st *Store) expired(r *record) bool {
+	return r.endsAt != 0 && st.now().UnixMilli() >= r.endsAt
 }
 
 // SaveSession implements broker.Store.
 func (st *Store) SaveSession(key broker.SessionKey, r *broker.SessionRecord, c broker.Commit) {
-	stored := clone(r)
+	stored := pack(r)
 	sh := st.record(key)
 	sh.mu.Lock()
 	sh.records[key] = stored
@@ -99,7 +84,7 @@ func (st *Store) sweepRecords(sh *recordShard) (ended []broker.Mailbox) {
 	for key, r := range sh.records {
 		if st.expired(r) {
 			delete(sh.records, key)
-			ended = append(ended, r.Mailbox)
+			ended = append(ended, r.mailbox)
 		}
 	}
 	sh.sweep.done(len(sh.records))
@@ -120,7 +105,7 @@ func (st *Store) DeleteSession(key broker.SessionKey, mb broker.Mailbox, c broke
 func (st *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord)) error {
 	type session struct {
 		key broker.SessionKey
-		r   *broker.SessionRecord
+		r   *record
 	}
 	for i := range st.records {
 		sh := &st.records[i]
@@ -132,7 +117,7 @@ func (st *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord)
 		sh.mu.Unlock()
 		for _, s := range all {
 			if !st.expired(s.r) {
-				f(s.key, clone(s.r))
+				f(s.key, s.r.unpack())
 			}
 		}
 	}
