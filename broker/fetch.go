@@ -1,9 +1,10 @@
 package broker
 
-import "strings"
+import "github.com/holdfast-mqtt/holdfast/internal/doorbell"
 
 // Fetcher is a Tracker that keeps bodies of messages, which clients ask for by publishing to
-// "$pull/{Key}". Such a request reaches no subscriber, because the key is a secret.
+// "$pull/{Key}". Such a request reaches no subscriber, because the key is a secret. A key is 52 capital
+// letters and digits; all other names below "$pull/" are ordinary topics.
 type Fetcher interface {
 	// Fetch answers the request of a client with Broker.Reply, and then gives done the result of that.
 	// request must not be changed. Fetch may be called from any goroutine, and must not block.
@@ -11,11 +12,11 @@ type Fetcher interface {
 }
 
 // FetchPrefix begins the Topic Names of requests to a Fetcher.
-const FetchPrefix = "$pull/"
+const FetchPrefix = doorbell.Prefix
 
 // fetches reports whether the message is a request for the Fetcher.
 func (p *publishing) fetches() bool {
-	if !strings.HasPrefix(p.Message.TopicName, FetchPrefix) || p.Session == nil {
+	if !doorbell.IsRequest(p.Message.TopicName) || p.Session == nil {
 		return false
 	}
 	_, ok := p.App.broker.cfg.Tracker.(Fetcher)

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/doorbell"
 )
 
 // TraceEvent is something that has happened to a traced client. Fields that do not apply are zero. Its
@@ -78,6 +79,7 @@ func (a *App) trace(clientID string, e TraceEvent) {
 		if e.Message != nil {
 			e.Topic = e.Message.TopicName
 		}
+		e.Topic = doorbell.WithoutSecret(e.Topic)
 		f(e)
 	}
 }

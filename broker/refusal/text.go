@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/holdfast-mqtt/holdfast/internal/doorbell"
 )
 
 // cut shortens the strings, which come from clients. It copies nothing.
@@ -14,7 +16,7 @@ func (f *Refusal) cut() {
 	f.ClientID = cut(f.ClientID, maxNameBytes)
 	f.User = cut(WithoutToken(f.User), maxNameBytes)
 	f.Addr = cut(f.Addr, maxNameBytes)
-	f.Topic = cut(f.Topic, maxTopicBytes)
+	f.Topic = cut(doorbell.WithoutSecret(f.Topic), maxTopicBytes)
 	f.Reason = cut(f.Reason, maxWordsBytes)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/broker/refusal"
 	"github.com/holdfast-mqtt/holdfast/center/push"
 	"github.com/holdfast-mqtt/holdfast/storage/memory"
 )
@@ -53,8 +54,13 @@ func TestPull(t *testing.T) {
 				defer crowd{d, other}.leave()
 				key := d.doorbell(t)
 				n.wantBody(d, key, "map")
-				for _, wrong := range []string{"", id, id + strings.Repeat("A", 26), key + "A"} {
+				for _, wrong := range []string{id + strings.Repeat("A", 26), strings.Repeat("0", 26) + key[26:]} {
 					n.wantBody(d, wrong, "")
+				}
+				for _, wrong := range []string{"", id, key + "A"} {
+					if _, _, err := n.Body(t.Context(), app, wrong); err == nil {
+						t.Errorf("Body(%s): got no error", wrong)
+					}
 				}
 				if _, _, err := n.Body(t.Context(), "another", key); err == nil {
 					t.Error("Body in another App: got no error")
@@ -70,6 +76,42 @@ func TestPull(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestPullOtherTopics leaves a topic to its subscribers if it has no key behind $pull/.
+func TestPullOtherTopics(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node) {
+		defer n.stop()
+		d, other := n.connect("d", false), n.connect("other", false, "$pull/#")
+		defer crowd{d, other}.leave()
+		for _, name := range []string{"$pull/", "$pull/orders", "$pull/" + strings.Repeat("A/", 26)} {
+			d.publish(name)
+			if got, answers := other.take(), d.take(); len(got) != 1 || len(answers) != 0 {
+				t.Errorf("%s: got %d messages and %d answers, want one and none", name, len(got), len(answers))
+			}
+		}
+	})
+}
+
+// TestPullKeyNotShown keeps the secret out of traces and refusals, which those may see who may see no payloads.
+func TestPullKeyNotShown(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node) {
+		defer n.stop()
+		d := n.connect("d", false)
+		defer d.leave()
+		id := n.push(`{"to":{"device":"d"},"payload":"map","mode":"pull"}`).ID
+		key, shown := d.doorbell(t), make(chan string, 100)
+		n.broker.Trace(broker.SessionKey{App: app, ClientID: "d"}, func(e broker.TraceEvent) { shown <- e.Topic })
+		n.wantBody(d, key, "map")
+		refusals := refusal.New(refusal.Config{})
+		refusals.Watch(app, "d", func(r refusal.Refusal) { shown <- r.Topic })
+		refusals.Tell(refusal.Refusal{App: app, ClientID: "d", Topic: "$pull/" + key})
+		for _, event := range []string{"published", "stored", "sent", "acknowledged", "refused"} {
+			if got, want := <-shown, "$pull/"+id+"…"; got != want {
+				t.Errorf("%s: got the topic %s, want %s", event, got, want)
+			}
+		}
+	})
 }
 
 func TestPullWithdrawn(t *testing.T) {
