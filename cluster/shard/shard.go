@@ -15,14 +15,18 @@ import (
 // Max is the largest number of shards in a cluster.
 const Max = 64
 
+// Webhook begins the Client Identifier of a webhook's Session, "webhook:NAME:…".
+const Webhook = "webhook:"
+
 // Of returns the home of a Client Identifier, from 0 to shards-1. It is the same in all Apps.
 //
 // Of "x:USER:…" and "m:USER:…", the identifiers of XIMP and MIOP, only the part before the second colon
-// counts. So all terminals of a user have one home.
+// counts. So all terminals of a user have one home. Likewise, the home of a webhook follows from its name.
 func Of(clientID string, shards int) int {
-	if strings.HasPrefix(clientID, "x:") || strings.HasPrefix(clientID, "m:") {
-		if i := strings.IndexByte(clientID[2:], ':'); i >= 0 {
-			clientID = clientID[:2+i]
+	for _, prefix := range [...]string{"x:", "m:", Webhook} {
+		if rest, ok := strings.CutPrefix(clientID, prefix); ok {
+			name, _, _ := strings.Cut(rest, ":")
+			clientID = clientID[:len(prefix)+len(name)]
 		}
 	}
 	return int(xxhash.Sum64String(clientID) % uint64(shards))
