@@ -103,6 +103,7 @@ type Server struct {
 	stores   storeAPI
 	traces   traces
 	cluster  atomic.Pointer[clusterMember]
+	gateway  atomic.Pointer[gateway]
 	clients  atomic.Pointer[Clients]
 	pushes   atomic.Pointer[push.Service]
 	keys     atomic.Pointer[apikey.Keys]
@@ -121,12 +122,7 @@ type Server struct {
 
 // New returns a Server in state Starting. It does not listen yet.
 func New(c Config) *Server {
-	s := &Server{
-		log: c.Log, anonymous: c.Anonymous, needKeys: c.NeedKeys, door: newGuard(c.Hosts),
-		limits:  newKeyLimits(c.KeyRate, c.KeyRequests),
-		listing: make(chan struct{}, 1), large: make(chan struct{}, largeBodies), pulling: make(chan struct{}, maxFetches), calling: make(chan struct{}, maxFetches),
-	}
-	s.stores.draining, s.stores.drain = context.WithCancel(context.Background())
+	s := withoutRoutes(c)
 	s.http = &http.Server{
 		Handler:           s.routes(c),
 		ReadHeaderTimeout: readHeaderTimeout,
@@ -137,6 +133,17 @@ func New(c Config) *Server {
 		// Errors that net/http logs here are the caller's fault.
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug),
 	}
+	return s
+}
+
+// withoutRoutes returns a Server that has no handler yet.
+func withoutRoutes(c Config) *Server {
+	s := &Server{
+		log: c.Log, anonymous: c.Anonymous, needKeys: c.NeedKeys, door: newGuard(c.Hosts),
+		limits:  newKeyLimits(c.KeyRate, c.KeyRequests),
+		listing: make(chan struct{}, 1), large: make(chan struct{}, largeBodies), pulling: make(chan struct{}, maxFetches), calling: make(chan struct{}, maxFetches),
+	}
+	s.stores.draining, s.stores.drain = context.WithCancel(context.Background())
 	return s
 }
 
@@ -242,6 +249,9 @@ func (s *Server) warning() string {
 			all = append(all, "the disk has damaged what was stored: see the log")
 		}
 	}
+	if g := s.gateway.Load(); g != nil && g.calls.Reachable() < g.calls.Shards() {
+		all = append(all, "some shards have no leader that this node reaches")
+	}
 	if l := s.loaded(); l.Level > 0 {
 		all = append(all, "load is "+l.Name+": "+l.Cause)
 	}
@@ -255,6 +265,10 @@ func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 			e := errNoMajority
 			e.Message = "this node has not joined its cluster, or reaches no majority of it: 'holdfast nodes' says why"
 			writeError(w, e)
+			return
+		}
+		if g := s.gateway.Load(); g != nil && g.calls.Reachable() == 0 {
+			writeUnavailable(w, "this node reaches the leader of no shard: 'holdfast nodes' says why")
 			return
 		}
 		if l := s.loaded(); l.Refusing {

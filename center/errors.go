@@ -51,7 +51,7 @@ var (
 	errStarting     = Error{50301, http.StatusServiceUnavailable, "starting: listeners are not up yet", errorLink, ""}
 	errDraining     = Error{50302, http.StatusServiceUnavailable, "draining: the process is about to end", errorLink, ""}
 	errOverload     = Error{50303, http.StatusServiceUnavailable, "overloaded: new clients had better go elsewhere", errorLink, ""}
-	errNoMajority   = Error{50320, http.StatusServiceUnavailable, "the cluster has no coordinator", errorLink, ""}
+	errNoMajority   = Error{50320, http.StatusServiceUnavailable, "the cluster has no coordinator, or a shard has no leader", errorLink, ""}
 	errNoAnswer     = Error{50401, http.StatusGatewayTimeout, "the device has not answered in time", errorLink, ""}
 )
 

@@ -45,7 +45,7 @@ var explanations = map[int]struct{ meaning, remedy string }{
 	50301: {"the node is starting: it is still reading what is stored, or its listeners are not open yet", "ask again"},
 	50302: {"the process is about to end", "use another node"},
 	50303: {"the node has too much to do. The message names the cause", "use another node. See [overload](../operations.md#overload)"},
-	50320: {"this node reaches no majority of the cluster", "`holdfast nodes` shows who is down"},
+	50320: {"this node reaches no majority of the cluster, or no leader of a shard that the request needs", "`holdfast nodes` shows who is down"},
 	50401: {"the device has got the request and not answered in time, or it is away", "try again later, or push a message, which waits for the device"},
 }
 

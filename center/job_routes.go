@@ -15,16 +15,16 @@ import (
 func (s *Server) jobRoutes(mux *http.ServeMux) {
 	mux.Handle("GET /v1/jobs", s.allowPushOrRead(s.jobs))
 	refuseMethod(mux, "/v1/jobs", "GET, HEAD")
-	mux.Handle("GET /v1/jobs/{id}", s.allowPushOrRead(s.onJob((*push.Service).Job)))
+	mux.Handle("GET /v1/jobs/{id}", s.allowPushOrRead(s.onJob(pusher.Job)))
 	mux.Handle("PATCH /v1/jobs/{id}", s.allow(apikey.Push, forApp, s.changeJob))
 	refuseMethod(mux, "/v1/jobs/{id}", "GET, HEAD, PATCH")
 	mux.Handle("GET /v1/jobs/{id}/events", s.allowPushOrRead(s.jobEvents))
 	refuseMethod(mux, "/v1/jobs/{id}/events", "GET, HEAD")
-	mux.Handle("POST /v1/jobs/{id}/pause", s.allow(apikey.Push, forApp, s.onJob((*push.Service).PauseJob)))
+	mux.Handle("POST /v1/jobs/{id}/pause", s.allow(apikey.Push, forApp, s.onJob(pusher.PauseJob)))
 	refuseMethod(mux, "/v1/jobs/{id}/pause", "POST")
-	mux.Handle("POST /v1/jobs/{id}/resume", s.allow(apikey.Push, forApp, s.onJob((*push.Service).ResumeJob)))
+	mux.Handle("POST /v1/jobs/{id}/resume", s.allow(apikey.Push, forApp, s.onJob(pusher.ResumeJob)))
 	refuseMethod(mux, "/v1/jobs/{id}/resume", "POST")
-	mux.Handle("POST /v1/jobs/{id}/cancel", s.allow(apikey.Push, forApp, s.onJob((*push.Service).CancelJob)))
+	mux.Handle("POST /v1/jobs/{id}/cancel", s.allow(apikey.Push, forApp, s.onJob(pusher.CancelJob)))
 	refuseMethod(mux, "/v1/jobs/{id}/cancel", "POST")
 }
 
@@ -44,7 +44,7 @@ func (s *Server) jobs(w http.ResponseWriter, r *http.Request) {
 }
 
 // onJob returns a handler that calls do for a job, and answers how far that has come.
-func (s *Server) onJob(do func(p *push.Service, ctx context.Context, app, id string) (*push.Job, error)) http.HandlerFunc {
+func (s *Server) onJob(do func(p pusher, ctx context.Context, app, id string) (*push.Job, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		q, ok := queryOf(w, r, "app")
 		if !ok {

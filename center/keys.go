@@ -24,7 +24,7 @@ const (
 // allow returns h for callers whose key has the scope. As long as there are no keys, it lets in
 // everybody who may reach the API without one.
 func (s *Server) allow(scope apikey.Scope, app bool, h http.HandlerFunc) http.Handler {
-	h = s.audited(h)
+	h = s.audited(s.acrossShards(app, h))
 	return s.door.local(func(w http.ResponseWriter, r *http.Request) {
 		starting := State(s.state.Load()) == Starting // read before the keys, which are set before the state changes
 		keys, open := s.keys.Load(), s.anonymous || !cameFromElsewhere(r)
@@ -34,6 +34,9 @@ func (s *Server) allow(scope apikey.Scope, app bool, h http.HandlerFunc) http.Ha
 			return
 		case keys == nil && starting && (!open || scope != apikey.Read):
 			writeError(w, errStarting) // nobody knows yet whether there are keys
+			return
+		case keys != nil && !keys.Known() && (app || scope != apikey.Read || cameFromElsewhere(r)): // the operator may ask why
+			writeUnavailable(w, "this node has not joined its cluster, so it does not know the API keys: 'holdfast nodes' on its machine says why")
 			return
 		case open && (keys == nil || !keys.Any()):
 			h(w, r)

@@ -207,10 +207,15 @@ func listOf(ctx context.Context, l Lister, refusals *refusal.Recorder, q *client
 	if q.State == broker.ClientAny {
 		all = addRefused(ctx, all, l, refusals, q)
 	}
+	return pageOf(all, q.Limit)
+}
+
+// pageOf returns the first page of a sorted list.
+func pageOf(all []Client, limit int) ClientList {
 	list := ClientList{Clients: all}
-	if len(all) >= q.Limit {
-		list.Clients = all[:q.Limit]
-		list.Next = placeOf(&all[q.Limit-1]).String()
+	if len(all) >= limit {
+		list.Clients = all[:limit]
+		list.Next = placeOf(&all[limit-1]).String()
 	}
 	if all == nil {
 		list.Clients = []Client{}

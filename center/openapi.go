@@ -46,7 +46,7 @@ var described = sync.OnceValue(func() *openapi.API {
 		r := &api.Routes[i]
 		r.Errors = append(problems(errForeign), r.Errors...)
 		if len(r.Scopes) > 0 {
-			r.Errors = append(r.Errors, problems(errNoKey, errWrongKey, errKeyBusy, errStarting, errDraining)...)
+			r.Errors = append(r.Errors, problems(errNoKey, errWrongKey, errKeyBusy, errStarting, errDraining, errNoMajority)...)
 		}
 	}
 	return api
@@ -116,7 +116,7 @@ var routeTable = []openapi.Route{
 	{
 		Method: "GET", Path: "/pull/{key}", Doc: "Gives a device the payload of a push with the mode pull, or the part that the header Range names.",
 		Params: []openapi.Param{{Name: "key", Doc: "The key in the doorbell.", Example: aMessage.Example + "Q7ZK3VXS2W3C6M4X2ABT5RJHNE"}, {Name: "app", Doc: "The App, unless it is default."}},
-		Answer: "", Media: "application/octet-stream", Errors: problems(errParameter, errNoMessage, errNoPush, errStore, errStarting, errDraining),
+		Answer: "", Media: "application/octet-stream", Errors: problems(errParameter, errNoMessage, errNoPush, errStore, errStarting, errDraining, errNoMajority),
 	},
 	{
 		Method: "PUT", Path: "/v1/groups/{name}/devices/{id}", Doc: "Adds a device to a group. Neither need be known yet.",
@@ -274,7 +274,7 @@ var routeTable = []openapi.Route{
 			{Name: "name", Doc: "Name of the node.", Example: "n4"},
 			{Name: "force", Doc: "Also if fewer than three nodes stay. The data of a node that is down is given up at once.", Schema: openapi.Schema{Type: "boolean"}},
 		},
-		Answer: leaving{}, Errors: problems(errParameter, errNoCluster, errNoNode, errNodeNeeded, errNoMajority),
+		Answer: leaving{}, Errors: problems(errParameter, errNoCluster, errNoNode, errNodeNeeded),
 	},
 	{
 		Method: "GET", Path: "/v1/log-level", Doc: "Says which messages the log gets.",

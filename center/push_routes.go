@@ -73,13 +73,17 @@ func (s *Server) allowPushOrRead(h http.HandlerFunc) http.Handler {
 }
 
 // pushing returns what carries out pushes, or nil after it has answered the request with an error.
-func (s *Server) pushing(w http.ResponseWriter) *push.Service {
+func (s *Server) pushing(w http.ResponseWriter) pusher {
 	if !s.isReady(w) {
 		return nil
+	}
+	if g := s.gateway.Load(); g != nil {
+		return g.pushes
 	}
 	p := s.pushes.Load()
 	if p == nil {
 		writeError(w, errNoPush)
+		return nil
 	}
 	return p
 }
@@ -360,17 +364,18 @@ func unread(err error) Error {
 
 // faults says which Error stands for which Fault.
 var faults = map[push.Code]Error{
-	push.Malformed: errMalformed,
-	push.Unknown:   errUnknownField,
-	push.Missing:   errMissingField,
-	push.Wrong:     errWrongField,
-	push.TooLarge:  errTooLarge,
-	push.NotFound:  errNoMessage,
-	push.Conflict:  errConflict,
-	push.Full:      errFull,
-	push.Rejected:  errRejected,
-	push.Failed:    errStore,
-	push.Closing:   errDraining,
+	push.Malformed:   errMalformed,
+	push.Unknown:     errUnknownField,
+	push.Missing:     errMissingField,
+	push.Wrong:       errWrongField,
+	push.TooLarge:    errTooLarge,
+	push.NotFound:    errNoMessage,
+	push.Conflict:    errConflict,
+	push.Full:        errFull,
+	push.Rejected:    errRejected,
+	push.Failed:      errStore,
+	push.Closing:     errDraining,
+	push.Unavailable: errNoMajority,
 }
 
 // errorOf returns the Error for a *push.Fault.

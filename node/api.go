@@ -126,6 +126,7 @@ func (a *api) ready(n *Node) {
 	if n.home != nil {
 		a.show(n.home)
 	} else {
+		a.server.SetShards(n.member.calls, n.member.pushes)
 		a.server.SetCluster(n.member.cluster)
 	}
 	a.server.SetState(center.Ready)

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/metric"
+	"github.com/holdfast-mqtt/holdfast/center/push"
 	"github.com/holdfast-mqtt/holdfast/cluster"
+	"github.com/holdfast-mqtt/holdfast/cluster/call"
 	"github.com/holdfast-mqtt/holdfast/cluster/route"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
@@ -19,6 +21,8 @@ type member struct {
 	cluster *cluster.Cluster
 	router  *route.Router
 	door    *doorway
+	calls   *call.Exchange
+	pushes  *push.Gateway
 }
 
 // openCluster opens the ports and the directory of a node of a cluster. It does not wait for other nodes.
@@ -45,6 +49,7 @@ func (n *Node) serveCluster() (err error) {
 	if m.door, err = n.openDoor(c.Network(), c.Self(), c.Shards(), m.router.Leader); err != nil {
 		return err
 	}
+	n.openGateway()
 	m.router.Start()
 	c.Start(n.serveShard)
 	return nil
@@ -60,7 +65,7 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 	}
 	settings := n.brokers
 	settings.Store, settings.Router, settings.Logger = t.Store, port, n.cfg.Log.With("shard", t.Shard)
-	h, err := n.openHome(settings)
+	h, err := n.openHome(settings, t.Shard)
 	if err != nil {
 		closePort()
 		return err
@@ -82,6 +87,8 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 
 	n.homes.add(h)
 	defer n.homes.remove(h)
+	h.calls = n.takeCalls(t, h)
+	defer h.calls.Stop()
 	<-ctx.Done()
 	return nil
 }
@@ -117,6 +124,9 @@ func (n *Node) leaveCluster(ctx context.Context) error {
 		defer m.door.close()
 	}
 	err := m.cluster.Close(ctx)
+	if m.calls != nil {
+		m.calls.Close()
+	}
 	m.router.Close()
 	n.logins.Stop()
 	return errors.Join(err, n.engine.Shutdown(ctx))

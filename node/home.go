@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/center/presence"
 	"github.com/holdfast-mqtt/holdfast/center/push"
 	"github.com/holdfast-mqtt/holdfast/center/webhook"
+	"github.com/holdfast-mqtt/holdfast/cluster/call"
 )
 
 // home is where Sessions live: a Broker with its Store, its fronts, and the services that use it. A single
@@ -27,6 +28,7 @@ type home struct {
 	webhooks *webhook.Service  // likewise
 	presence *presence.Watcher // nil if nobody wants to know
 	links    links
+	calls    *call.Host // nil for a single node
 
 	ctx     context.Context // of the background work; close ends it
 	stopped context.CancelFunc
@@ -35,10 +37,10 @@ type home struct {
 
 // openHome makes a Broker with settings, and its fronts. It blocks while the Store is read. Unless there is
 // an error, the caller must call stopLogins, end the connections, and call close.
-func (n *Node) openHome(settings broker.Config) (*home, error) {
+func (n *Node) openHome(settings broker.Config, shard int) (*home, error) {
 	c, log := n.cfg.Settings, settings.Logger
 	h := &home{log: log, store: settings.Store}
-	h.push = newPush(&settings, c, log)
+	h.push = newPush(&settings, c, shard, log)
 	if h.presence = newPresence(&settings, c.Broker.Presence, log); h.presence != nil {
 		settings.Hooks = append(slices.Clip(settings.Hooks), h.presence)
 	}
@@ -101,6 +103,9 @@ func (h *home) close() {
 	}
 	if h.push != nil {
 		h.push.Close()
+	}
+	if h.calls != nil {
+		h.calls.Wait()
 	}
 	h.broker.Close()
 	h.stopped()

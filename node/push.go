@@ -28,20 +28,30 @@ func newKeys(store broker.Store, log *slog.Logger) *apikey.Keys {
 // newPush returns what carries out the pushes of the HTTP API, and sets it as the broker's Tracker. It
 // returns nil if the Store keeps no values. Receipts of stored messages are written whether or not the
 // API is on.
-func newPush(settings *broker.Config, c *config.Config, log *slog.Logger) *push.Service {
+func newPush(settings *broker.Config, c *config.Config, shard int, log *slog.Logger) *push.Service {
 	store, ok := settings.Store.(broker.ValueStore)
 	if !ok {
 		return nil
 	}
-	p := push.New(push.Config{
-		Store: store, Log: log, Largest: int(c.Broker.MaxPacketSize), Keep: c.Push.KeepReceipts, MaxReceipts: c.Push.MaxReceipts,
-		GroupTopics: c.Push.GroupTopics, MailboxAge: c.Storage.MailboxAge,
-	})
+	pc := pushConfig(c)
+	pc.Store, pc.Log = store, log
+	if settings.Router != nil {
+		pc.Shard, pc.Shards = shard, c.Cluster.Shards
+		pc.MaxReceipts = (pc.MaxReceipts + pc.Shards - 1) / pc.Shards
+	}
+	p := push.New(pc)
 	settings.Tracker = p
 	if c.Push.GroupTopics {
 		settings.Groups = p
 	}
 	return p
+}
+
+func pushConfig(c *config.Config) push.Config {
+	return push.Config{
+		Largest: int(c.Broker.MaxPacketSize), Keep: c.Push.KeepReceipts, MaxReceipts: c.Push.MaxReceipts,
+		GroupTopics: c.Push.GroupTopics, MailboxAge: c.Storage.MailboxAge,
+	}
 }
 
 // newPresence returns what publishes which clients are connected, or nil if after is 0 or the Store keeps

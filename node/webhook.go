@@ -73,10 +73,13 @@ func (n *Node) startWebhooks(h *home) (err error) {
 	if !ok {
 		return nil
 	}
-	h.webhooks, err = webhook.Start(h.broker, webhook.Config{
+	c := webhook.Config{
 		Store: store, Log: n.cfg.Log, Rules: all.rules, Push: h.push, Encode: func(m *pull.Message) any { return center.MessageFor(m) },
-	})
-	if err != nil {
+	}
+	if n.member != nil {
+		c.Gateway = n.member.pushes
+	}
+	if h.webhooks, err = webhook.Start(h.broker, c); err != nil {
 		return err
 	}
 	all.services = append(all.services, h.webhooks)

@@ -73,10 +73,13 @@ var (
 // Keys holds the keys of a node. Its methods are safe for concurrent use.
 type Keys struct {
 	store    broker.ValueStore
-	changing sync.Mutex // held while a key is added or removed
+	shared   sharedValues // in place of store, in a cluster
+	changing sync.Mutex   // held while a key is added or removed
 
-	mu     sync.RWMutex
-	byHash map[hash]*Key
+	mu      sync.RWMutex
+	byHash  map[hash]*Key
+	changed <-chan struct{} // closed when shared may differ from byHash
+	unknown bool            // shared has no values yet
 }
 
 type hash [sha256.Size]byte
@@ -104,6 +107,13 @@ func Open(store broker.ValueStore) (*Keys, error) {
 		k.byHash[hash{}] = &Key{Note: "damaged: no key can be read"} // no secret has this hash
 		return k, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
+	k.byHash, err = decode(values)
+	return k, err
+}
+
+// decode returns a Key for each value, also with an error.
+func decode(values []broker.Value) (map[hash]*Key, error) {
+	byHash := make(map[hash]*Key)
 	var faults []error
 	for i, v := range values {
 		var s stored
@@ -119,12 +129,12 @@ func Open(store broker.ValueStore) (*Keys, error) {
 			s.Key, h = Key{ID: strings.TrimPrefix(v.Key, storePrefix), Note: "damaged"}, hash{}
 			binary.BigEndian.PutUint64(h[:], uint64(i)) // no secret has a hash that ends with 24 zeros
 		}
-		k.byHash[h] = &s.Key
+		byHash[h] = &s.Key
 	}
 	if len(faults) > 0 {
-		return k, fmt.Errorf("%w: %w", ErrDamaged, errors.Join(faults...))
+		return byHash, fmt.Errorf("%w: %w", ErrDamaged, errors.Join(faults...))
 	}
-	return k, nil
+	return byHash, nil
 }
 
 // Reset removes all keys from the Store of a node that is stopped, also damaged ones, and returns how
@@ -157,6 +167,7 @@ func load(store broker.ValueStore) ([]broker.Value, error) {
 
 // Any reports whether there is a key.
 func (k *Keys) Any() bool {
+	k.refresh()
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return len(k.byHash) > 0
@@ -164,6 +175,7 @@ func (k *Keys) Any() bool {
 
 // Find returns the key with this secret, or nil.
 func (k *Keys) Find(secret string) *Key {
+	k.refresh()
 	h := hash(sha256.Sum256([]byte(secret)))
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -172,6 +184,7 @@ func (k *Keys) Find(secret string) *Key {
 
 // List returns all keys, the oldest first.
 func (k *Keys) List() []Key {
+	k.refresh()
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	all := make([]Key, 0, len(k.byHash))
@@ -222,6 +235,7 @@ func (k *Keys) create(ctx context.Context, allowed func() bool, of Key, now time
 	}
 	k.changing.Lock()
 	defer k.changing.Unlock()
+	k.refresh()
 	k.mu.RLock()
 	n, taken := len(k.byHash), make(map[string]bool, len(k.byHash))
 	for _, key := range k.byHash {
@@ -250,7 +264,9 @@ func (k *Keys) create(ctx context.Context, allowed func() bool, of Key, now time
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.byHash[h] = &of
+	if k.shared == nil { // else another node may have revoked it by now
+		k.byHash[h] = &of
+	}
 	return secret, of, nil
 }
 
@@ -273,6 +289,7 @@ func (h hash) id() string { return hex.EncodeToString(h[:4]) }
 func (k *Keys) Revoke(_ context.Context, id string) error {
 	k.changing.Lock()
 	defer k.changing.Unlock()
+	k.refresh()
 	k.mu.Lock()
 	var found *hash
 	managers := 0
@@ -303,6 +320,9 @@ func (k *Keys) Revoke(_ context.Context, id string) error {
 // write changes what the Store has, and waits for the disk. It does not end early, because the Store
 // cannot take back a write.
 func (k *Keys) write(id string, value []byte) error {
+	if k.shared != nil {
+		return k.writeShared(storePrefix+id, value)
+	}
 	done := make(written, 1)
 	k.store.SetValue(storeApp, storePrefix+id, value, time.Time{}, done)
 	return <-done

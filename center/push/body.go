@@ -39,6 +39,8 @@ type storedBody struct {
 	Life       int64  `json:"life"`              // how long a doorbell waits for its device, in ms
 }
 
+func newSecret() string { return rand.Text()[:ulid.EncodedSize] }
+
 func bodyKey(id string) string { return "p/" + id }
 
 // fetchTopicLength is the length of the Topic Name under which a body is sent.
@@ -55,7 +57,7 @@ func (s *Service) shelveBody(sg *sending) {
 	if !m.Expires.IsZero() {
 		life = min(life, m.Expires.Sub(from))
 	}
-	b := storedBody{Secret: rand.Text()[:ulid.EncodedSize], Payload: m.Payload, Properties: m.Properties, Life: life.Milliseconds()}
+	b := storedBody{Secret: cmp.Or(sg.secret, newSecret()), Payload: m.Payload, Properties: m.Properties, Life: life.Milliseconds()}
 	if sg.pace == nil {
 		b.Expires = from.Add(life).UnixMilli()
 	}
@@ -111,6 +113,15 @@ func (s *Service) Body(ctx context.Context, app, key string) ([]byte, packet.Mes
 }
 
 func (s *Service) body(ctx context.Context, app, key string) (*storedBody, *Fault) {
+	b, f := s.findBody(ctx, app, key)
+	if f == nil {
+		s.counts.change(pushKey{app, key[:ulid.EncodedSize]}, func(n *Counts) { n.Fetched++ })
+	}
+	return b, f
+}
+
+// findBody is body without counting.
+func (s *Service) findBody(ctx context.Context, app, key string) (*storedBody, *Fault) {
 	none := fault(NotFound, "", "there is no body with this key: it may have expired, or been withdrawn")
 	if len(key) != 2*ulid.EncodedSize || !isID(key[:ulid.EncodedSize]) {
 		return nil, none
@@ -124,7 +135,6 @@ func (s *Service) body(ctx context.Context, app, key string) (*storedBody, *Faul
 		b.Expires != 0 && b.Expires <= s.cfg.Now().UnixMilli():
 		return nil, none
 	}
-	s.counts.change(of, func(n *Counts) { n.Fetched++ })
 	return b, nil
 }
 

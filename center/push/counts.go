@@ -35,6 +35,7 @@ type overview struct {
 	Counts   Counts `json:"counts,omitzero"`   // of a topic
 	KeepTill int64  `json:"keep"`              // in ms since 1970
 
+	Part      bool `json:"part,omitempty"`      // the numbers are those of one shard
 	Job       bool `json:"job,omitempty"`       // it goes out over time
 	Pull      bool `json:"pull,omitempty"`      // it has a body: see body.go
 	Cancelled bool `json:"cancelled,omitempty"` // it was withdrawn before it was due
@@ -124,6 +125,7 @@ func (s *Service) overview(ctx context.Context, key pushKey) (*overview, *Fault)
 	if err := json.Unmarshal(text, o); err != nil {
 		return nil, fault(Failed, "", "the overview of %s is damaged: %v", key.id, err)
 	}
+	s.adoptOverview(o)
 	return o, nil
 }
 
@@ -134,6 +136,7 @@ func (s *Service) addOverview(key pushKey, o *overview, c broker.Commit) {
 }
 
 func (s *Service) saveOverview(key pushKey, o *overview, c broker.Commit) {
+	o.Part = s.sharded()
 	text, err := json.Marshal(o)
 	if err != nil {
 		panic(err) // an overview is numbers and strings

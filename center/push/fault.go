@@ -26,17 +26,18 @@ type Code uint8
 
 // Codes.
 const (
-	Malformed Code = iota // not JSON, or not UTF-8
-	Unknown               // there is no such field
-	Missing               // a field is missing
-	Wrong                 // the field cannot have this value
-	TooLarge              // too many bytes or elements
-	NotFound              // there is no such message or group
-	Conflict              // the idempotency key belongs to another request
-	Full                  // the device's mailbox, or the node, has no room
-	Rejected              // a hook has refused the message
-	Failed                // the store has failed
-	Closing               // the node is shutting down
+	Malformed   Code = iota // not JSON, or not UTF-8
+	Unknown                 // there is no such field
+	Missing                 // a field is missing
+	Wrong                   // the field cannot have this value
+	TooLarge                // too many bytes or elements
+	NotFound                // there is no such message or group
+	Conflict                // the idempotency key belongs to another request
+	Full                    // the device's mailbox, or the node, has no room
+	Rejected                // a hook has refused the message
+	Failed                  // the store has failed
+	Closing                 // the node is shutting down
+	Unavailable             // a shard of the cluster does not answer
 )
 
 // Error implements error.

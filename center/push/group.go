@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -97,13 +98,19 @@ func (s *Service) members(ctx context.Context, app, name string, most int) ([]st
 		ids = append(ids, strings.TrimPrefix(v.Key, prefix))
 		return len(ids) <= most
 	})
-	switch {
-	case f != nil:
+	if f = cmp.Or(f, checkMembers(name, len(ids))); f != nil {
 		return nil, f
-	case len(ids) == 0:
-		return nil, fault(NotFound, "to.group", "group %q has no devices", name)
-	case len(ids) > MaxMembers:
-		return nil, fault(TooLarge, "to.group", "group %q has more than %d devices", name, MaxMembers)
 	}
 	return ids, nil
+}
+
+// checkMembers returns why a group of that size cannot be sent to at once, or nil.
+func checkMembers(name string, size int) *Fault {
+	switch {
+	case size == 0:
+		return fault(NotFound, "to.group", "group %q has no devices", name)
+	case size > MaxMembers:
+		return fault(TooLarge, "to.group", "group %q has more than %d devices", name, MaxMembers)
+	}
+	return nil
 }

@@ -58,6 +58,7 @@ type pace struct {
 	rate   int
 	window string
 	ttl    int64 // seconds from the time at which a device has its turn; 0 means none
+	share  jobShare
 }
 
 // checkPace makes the push a job if the request has a rate or a window.
@@ -99,6 +100,9 @@ type jobRecord struct {
 	Pull   bool      `json:"pull,omitempty"`
 	State  JobStatus `json:"state,omitempty"` // JobPaused, or how it has ended; else empty
 	Reason string    `json:"reason,omitempty"`
+
+	Share   jobShare `json:"share,omitzero"`
+	Adopted bool     `json:"adopted,omitempty"` // a single node has made it: see adopt.go
 
 	// Cursor is the Client Identifier up to which everybody has had their turn. Some after it may have,
 	// too: they have receipts.
@@ -158,8 +162,14 @@ func (r *jobRecord) describe(app, id string, now time.Time) *Job {
 	default:
 		j.Status = JobWaiting
 	}
-	j.Expected = w.end(now, time.Duration(j.Devices-j.Done)*time.Second/time.Duration(r.Rate)).Truncate(time.Millisecond).UTC()
+	j.expect(now)
 	return j
+}
+
+// expect sets when the job will have ended.
+func (j *Job) expect(now time.Time) {
+	w, _ := parseWindow(j.Window) // it was checked when the job was made
+	j.Expected = w.end(now, time.Duration(j.Devices-j.Done)*time.Second/time.Duration(j.Rate)).Truncate(time.Millisecond).UTC()
 }
 
 // loadJob returns what is stored of a job, or nil if there is nothing, or the disk has damaged it.
@@ -176,6 +186,7 @@ func (s *Service) decodeJob(app string, v broker.Value) *jobRecord {
 	r := new(jobRecord)
 	err := json.Unmarshal(v.Value, r)
 	if err == nil && r.Rate > 0 {
+		s.adoptJob(r)
 		return r
 	}
 	s.cfg.Log.Error("job_damaged", "app", app, "key", v.Key, "error", err)
@@ -222,7 +233,11 @@ func (s *Service) clearJob(app, id string, r *jobRecord) {
 	store.SetValue(scheduleApp, queuePrefix(app)+id, nil, time.Time{}, nil)
 	store.SetValue(app, jobMessageKey(id), nil, time.Time{}, nil)
 	if r.To.Group == "" && !r.To.Broadcast {
-		for part := range (r.Devices + jobPage - 1) / jobPage {
+		listed := r.Devices
+		if r.Adopted {
+			listed = MaxDevices
+		}
+		for part := range (listed + jobPage - 1) / jobPage {
 			store.SetValue(app, jobPartKey(id, part), nil, time.Time{}, nil)
 		}
 	}

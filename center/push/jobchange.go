@@ -113,6 +113,8 @@ func (s *Service) changeJob(ctx context.Context, app, id string, f func(r *jobRe
 func (s *Service) withdrawJob(ctx context.Context, app, id string) (devices int, f *Fault) {
 	j, err := s.CancelJob(ctx, app, id)
 	switch {
+	case err == nil && s.sharded() && (s.cfg.Shard > 0 || !j.Started.IsZero()):
+		devices = j.Devices
 	case err == nil:
 		devices = max(j.Devices, 1) // the devices of a group are counted when the job begins
 	case errors.As(err, &f) && f.Code == NotFound:
@@ -184,7 +186,7 @@ func (s *Service) beginJob(ctx context.Context, sg *sending) {
 		return true
 	})
 	if f == nil && waiting >= maxJobs {
-		f = fault(Full, "", "%d jobs have not ended yet, and no more are allowed", waiting)
+		f = tooManyJobs(waiting)
 	}
 	if f == nil && sg.group != "" {
 		empty := true
@@ -202,9 +204,13 @@ func (s *Service) beginJob(ctx context.Context, sg *sending) {
 	sg.outcome.Fault, sg.begun = f, f == nil
 }
 
+func tooManyJobs(waiting int) *Fault {
+	return fault(Full, "", "%d jobs have not ended yet, and no more are allowed", waiting)
+}
+
 // storeJob stores everything that belongs to a new job in one transaction.
 func (s *Service) storeJob(sg *sending) {
-	r := jobRecord{To: sg.to, Rate: sg.pace.rate, Window: sg.pace.window, Pull: sg.pull, Devices: len(sg.devices)}
+	r := jobRecord{To: sg.to, Rate: sg.pace.rate, Window: sg.pace.window, Pull: sg.pull, Devices: len(sg.devices), Share: sg.pace.share}
 	r.To.Devices = nil // they are stored in parts
 	if !sg.notBefore.IsZero() {
 		r.NotBefore = sg.notBefore.UnixMilli()
@@ -225,7 +231,7 @@ func (s *Service) storeJob(sg *sending) {
 	}
 	set(sg.app, jobMessageKey(sg.id), encode(&jobMessage{Payload: m.Payload, Properties: m.Properties, QoS: byte(m.QoS), Urgent: m.Urgent, TTL: sg.pace.ttl, Collapse: sg.collapse}))
 	set(sg.app, jobKey(sg.id), encode(&r))
-	set(sg.app, overviewKey(sg.id), encode(&overview{To: r.To, Devices: r.Devices, Job: true, Pull: r.Pull})) // kept until the job has ended
+	set(sg.app, overviewKey(sg.id), encode(&overview{To: r.To, Devices: r.Devices, Job: true, Pull: r.Pull, Part: s.sharded()})) // kept until the job has ended
 	if sg.claim != nil {
 		s.saveClaim(sg.claim)
 	}

@@ -166,6 +166,7 @@ func (s *Service) advance(ctx context.Context, q *jobQueue) (wait time.Duration,
 	state, over, rate := j.record.State, j.record.Ended != 0, j.record.Rate
 	q.mu.Unlock()
 	now := s.cfg.Now()
+	j.follow(rate, now)
 	switch {
 	case over: // somebody has cancelled it
 		if len(j.flight) > 0 {

@@ -3,7 +3,6 @@ package push
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +29,7 @@ type job struct {
 	served map[string]bool // devices behind the cursor that had their turn before the job was loaded
 
 	due     time.Time // of the next step
+	rate    int       // that due was computed with; 0 after a rest
 	flight  []*jobStep
 	open    int  // devices in flight
 	unsaved bool // the record has changed since it was stored
@@ -95,7 +95,9 @@ func (s *Service) markStarted(ctx context.Context, q *jobQueue, j *job) (f *Faul
 	if j.wave != nil {
 		devices = j.wave.Left()
 	}
-	if group := j.record.To.Group; group != "" && started == 0 {
+	if j.record.Adopted {
+		devices, f = s.recount(ctx, q.app, j)
+	} else if group := j.record.To.Group; group != "" && started == 0 {
 		f = s.loadAll(ctx, q.app, groupPrefix(group), "", func(broker.Value) bool {
 			devices++
 			return true
@@ -109,6 +111,9 @@ func (s *Service) markStarted(ctx context.Context, q *jobQueue, j *job) (f *Faul
 	if j.record.Ended != 0 { // somebody has cancelled it meanwhile
 		q.mu.Unlock()
 		return nil
+	}
+	if j.record.Adopted {
+		j.record.Devices = devices
 	}
 	if started == 0 {
 		j.record.Devices, j.record.Started = devices, s.cfg.Now().UnixMilli()
@@ -133,7 +138,7 @@ func (s *Service) readAhead(ctx context.Context, q *jobQueue, j *job, rate int) 
 				s.cfg.Log.Error("job_damaged", "app", q.app, "key", v.Key, "error", err)
 			}
 			j.read = v.Key
-			j.ahead = slices.DeleteFunc(part, func(id string) bool { return id <= j.record.Cursor })
+			j.ahead = s.owed(j, part)
 			full = len(j.ahead) > 0
 			return !full
 		})
@@ -144,7 +149,7 @@ func (s *Service) readAhead(ctx context.Context, q *jobQueue, j *job, rate int) 
 	if j.read != "" {
 		after = prefix + j.read
 	}
-	page := min(rate, jobPage)
+	page := min(j.record.Share.of(rate), jobPage)
 	f := s.loadPages(ctx, q.app, prefix, after, page, func(v broker.Value) bool {
 		j.read = strings.TrimPrefix(v.Key, prefix)
 		j.ahead = append(j.ahead, j.read)
@@ -157,6 +162,7 @@ func (s *Service) readAhead(ctx context.Context, q *jobQueue, j *job, rate int) 
 
 // rest forgets which members of a group are next, because others may join before the job goes on.
 func (j *job) rest() {
+	j.rate = 0
 	if j.record.To.Group != "" {
 		j.ahead, j.read, j.all = nil, j.last, false
 	}
@@ -189,7 +195,7 @@ func (s *Service) sendStep(q *jobQueue, j *job, rate int, now time.Time) *Fault 
 		if j.record.State != "" {
 			return
 		}
-		st = j.take(max(1, rate/stepsASecond))
+		st = j.take(j.record.Share.of(rate / stepsASecond))
 		m := &j.message
 		st.id, st.barrier, st.app, st.collapse = j.id, newBarrier(), q.app, m.Collapse
 		st.message = m.message()
@@ -217,7 +223,7 @@ func (j *job) spend(devices, rate int, now time.Time) {
 	if now.Sub(j.due) > maxLag {
 		j.due = now
 	}
-	j.due = j.due.Add(time.Duration(devices) * time.Second / time.Duration(rate))
+	j.due = j.due.Add(time.Duration(float64(devices)*float64(time.Second)/j.record.Share.ratio()) / time.Duration(rate))
 }
 
 // collect moves the cursor behind all steps that the broker has decided on.

@@ -52,7 +52,7 @@ func (s *Service) stepWave(q *jobQueue, j *job, rate int, now time.Time) *Fault 
 			return
 		}
 		step.barrier.add()
-		turns := j.wave.Advance(min(max(1, rate/stepsASecond, owed), maxWaveStep), step, func(position uint64, turns int) {
+		turns := j.wave.Advance(min(r.Share.of(max(rate/stepsASecond, owed)), maxWaveStep), step, func(position uint64, turns int) {
 			r.Position, r.Done = position, r.Done+turns
 			r.Devices = r.Done + j.wave.Left()
 			step.barrier.add()

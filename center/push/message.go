@@ -74,14 +74,23 @@ func (s *Service) Message(ctx context.Context, app, id, after string) (*Message,
 	case o == nil:
 		m.To.Device = m.Recipients[0].Device
 		m.Status = m.Recipients[0].Status
-	case len(m.Recipients) == 1 && m.Devices == 1:
-		m.Status = m.Recipients[0].Status
-	case o.Cancelled && !slices.ContainsFunc(m.Recipients, func(r Receipt) bool { return r.Status != Withdrawn }): // a job may have begun to send
-		m.Status = Withdrawn
-	case o.Refused:
-		m.Status = Refused
-	case o.DueAt > now, o.Job && after == "" && len(m.Recipients) == 0 && (m.Counts == nil || o.Devices == 0 && o.KeepTill == 0):
-		m.Status = Scheduled
+	default:
+		m.Status = m.status(o, after, now)
 	}
 	return m, nil
+}
+
+// status returns the Status of a push that has an overview, or "" if only its recipients have one.
+func (m *Message) status(o *overview, after string, now int64) Status {
+	switch {
+	case len(m.Recipients) == 1 && m.Devices == 1:
+		return m.Recipients[0].Status
+	case o.Cancelled && !slices.ContainsFunc(m.Recipients, func(r Receipt) bool { return r.Status != Withdrawn }): // a job may have begun to send
+		return Withdrawn
+	case o.Refused:
+		return Refused
+	case o.DueAt > now, o.Job && after == "" && len(m.Recipients) == 0 && (m.Counts == nil || o.Devices == 0 && o.KeepTill == 0):
+		return Scheduled
+	}
+	return ""
 }

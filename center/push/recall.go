@@ -48,7 +48,9 @@ func (s *Service) recall(ctx context.Context, app, id string, o *overview) (*Rec
 			return nil, f
 		}
 		if cancelled {
-			r.Withdrawn = max(o.Devices, 1)
+			if r.Withdrawn = o.Devices; o.To.Topic != "" || o.To.Broadcast && s.cfg.Shard == 0 {
+				r.Withdrawn = 1
+			}
 			return r, nil
 		}
 	}

@@ -151,15 +151,18 @@ func (s *Service) relay(app string, r *relayed) (*sending, *Fault) {
 }
 
 // result returns what the publisher of a message to a group is told. If some devices get the message and
-// others can't, it must not be sent again.
+// others have no room, it must not be sent again. If the Store has failed for one, it must.
 func (sg *sending) result() broker.Result {
-	worst := broker.Accepted
+	worst, some := broker.Accepted, false
 	for i := range sg.deliveries {
 		r := sg.deliveries[i].result
-		if r == broker.Accepted {
+		if r == broker.StoreFailed {
 			return r
 		}
-		worst = max(worst, r)
+		worst, some = max(worst, r), some || r == broker.Accepted
+	}
+	if some {
+		return broker.Accepted
 	}
 	return worst
 }

@@ -66,7 +66,15 @@ type push struct {
 	key       string    // for idempotency
 	notBefore time.Time // zero means now
 	pace      *pace     // nil if it is no job
+
+	// Only in a cluster.
+	secret  string // of the body, the same in all shards
+	partial bool   // other shards may have more devices
+	local   bool   // each shard publishes it to its own subscribers
 }
+
+// several reports whether the push is for a group, or for more than one device.
+func (p *push) several() bool { return len(p.devices) > 1 || p.group != "" || p.partial }
 
 // DecodeRequest reads a Request from JSON. The error is a *Fault.
 func DecodeRequest(body []byte) (*Request, error) {

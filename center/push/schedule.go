@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -31,6 +32,31 @@ type scheduled struct {
 	Urgent     bool     `json:"urgent,omitempty"`
 	Expires    int64    `json:"expires,omitempty"` // ms since 1970; 0 means never
 	Collapse   string   `json:"collapse,omitempty"`
+	Local      bool     `json:"local,omitempty"`
+}
+
+// stored returns p as it is stored, and sent to shards.
+func (p *push) stored(id string) scheduled {
+	m := &p.message
+	s := scheduled{
+		App: p.app, ID: id, Group: p.group, Topic: p.topic, Payload: m.Payload, Properties: m.Properties,
+		QoS: byte(m.QoS), Retain: m.Retain, Urgent: m.Urgent, Collapse: p.collapse, Local: p.local,
+	}
+	if !m.Expires.IsZero() {
+		s.Expires = m.Expires.UnixMilli()
+	}
+	if p.group == "" { // else it goes to those who are in the group when it is due
+		s.Devices = p.devices
+	}
+	return s
+}
+
+// push is the reverse of stored.
+func (p *scheduled) push() *push {
+	return &push{
+		app: p.App, devices: p.Devices, group: p.Group, topic: p.Topic, collapse: p.Collapse, local: p.Local,
+		message: broker.Message{Payload: p.Payload, Properties: p.Properties, QoS: broker.QoS(p.QoS), Retain: p.Retain, Urgent: p.Urgent, Expires: timeOf(p.Expires)},
+	}
 }
 
 // The schedule belongs to the node, and not to an App, so that one look finds what is due.
@@ -44,17 +70,7 @@ func dueKey(at int64, id string) string { return fmt.Sprintf("%s%013d/%s", sched
 
 // postpone stores sg for later.
 func (s *Service) postpone(sg *sending) {
-	m := &sg.message
-	p := scheduled{
-		App: sg.app, ID: sg.id, Group: sg.group, Topic: sg.topic, Payload: m.Payload, Properties: m.Properties,
-		QoS: byte(m.QoS), Retain: m.Retain, Urgent: m.Urgent, Collapse: sg.collapse,
-	}
-	if !m.Expires.IsZero() {
-		p.Expires = m.Expires.UnixMilli()
-	}
-	if sg.group == "" { // else it goes to those who are in the group when it is due
-		p.Devices = sg.devices
-	}
+	p := sg.stored(sg.id)
 	text, err := json.Marshal(&p)
 	if err != nil {
 		panic(err) // it is strings and numbers
@@ -180,10 +196,8 @@ func (s *Service) sendScheduled(ctx context.Context, v broker.Value) *Fault {
 		return nil
 	}
 	b, outcome := newBarrier(), Outcome{}
-	sg := &sending{id: p.ID, barrier: b, outcome: &outcome, push: &push{
-		app: p.App, devices: p.Devices, group: p.Group, topic: p.Topic, collapse: p.Collapse,
-		message: broker.Message{Payload: p.Payload, Properties: p.Properties, QoS: broker.QoS(p.QoS), Retain: p.Retain, Urgent: p.Urgent, Expires: timeOf(p.Expires)},
-	}}
+	sg := &sending{id: p.ID, barrier: b, outcome: &outcome, push: p.push()}
+	sg.devices = slices.DeleteFunc(sg.devices, s.isForeign) // a single node may have stored it
 	if p.Group != "" {
 		var f *Fault
 		if sg.devices, f = s.members(ctx, p.App, p.Group, MaxMembers); f != nil && f.Code != Failed { // the group has changed since
@@ -204,7 +218,9 @@ func (s *Service) sendScheduled(ctx context.Context, v broker.Value) *Fault {
 		return fault(Closing, "", "the node is shutting down")
 	}
 	s.conclude(ctx, sg)
-	if f := outcome.Fault; f != nil {
+	if f := outcome.Fault; f != nil && f.Code == Failed && s.sharded() && p.Topic != "" {
+		return f // a shard is away, or this one is being handed over
+	} else if f != nil {
 		s.cfg.Log.Warn("scheduled_push_refused", "app", p.App, "id", p.ID, "error", f)
 		if len(sg.devices) == 1 {
 			s.note(recipient{p.App, p.ID, sg.devices[0]}, stepRecalled, &fact{At: s.cfg.Now().UnixMilli(), End: Refused, Reason: f.Reason}, nil)
@@ -216,7 +232,9 @@ func (s *Service) sendScheduled(ctx context.Context, v broker.Value) *Fault {
 
 // refuseScheduled takes a push out of the schedule that has nobody to go to.
 func (s *Service) refuseScheduled(ctx context.Context, key string, p *scheduled, why *Fault) {
-	s.cfg.Log.Warn("scheduled_push_refused", "app", p.App, "id", p.ID, "error", why)
+	if !s.sharded() || why.Code != NotFound { // other shards may have members
+		s.cfg.Log.Warn("scheduled_push_refused", "app", p.App, "id", p.ID, "error", why)
+	}
 	of := pushKey{p.App, p.ID}
 	if o, f := s.overview(ctx, of); f == nil && o != nil {
 		o.Refused = true

@@ -31,6 +31,10 @@ type Outcome struct {
 // takes memory until everything is on disk.
 const maxRecipients = MaxMembers
 
+func tooManyRecipients() *Fault {
+	return fault(TooLarge, "to", "the pushes of one request may go to %d devices in all: send this one in another request", maxRecipients)
+}
+
 // Send carries out requests for an App, and returns an Outcome for each. It blocks until all messages
 // are on disk, or otherwise safe with those who should get them. With wait, it blocks for at most that
 // time longer, until the devices have acknowledged them.
@@ -81,14 +85,20 @@ func (s *Service) Send(ctx context.Context, app string, wait time.Duration, requ
 // admit checks a request, and begins to look up its idempotency key. It reports whether the request is
 // valid.
 func (s *Service) admit(sg *sending, app string, r *Request) bool {
-	p, f := r.check(app, s.cfg.Now(), s.cfg.Largest)
-	if f == nil && s.cfg.GroupTopics && strings.HasPrefix(p.topic, "group/") {
-		f = fault(Wrong, "to.topic", "use to.group for a message to a group")
-	}
+	p, f := s.check(app, r)
 	if sg.push, sg.outcome.Fault = p, f; f == nil && p.key != "" {
 		s.claim(sg, r)
 	}
 	return f == nil
+}
+
+// check returns the push that r asks for.
+func (s *Service) check(app string, r *Request) (*push, *Fault) {
+	p, f := r.check(app, s.cfg.Now(), s.cfg.Largest)
+	if f == nil && s.cfg.GroupTopics && strings.HasPrefix(p.topic, "group/") {
+		f = fault(Wrong, "to.topic", "use to.group for a message to a group")
+	}
+	return p, f
 }
 
 // beginAll gives IDs to the pushes that are new, and begins them in their order. Each step is taken for
@@ -245,7 +255,7 @@ func (s *Service) begin(ctx context.Context, sg *sending, room int) {
 		sg.devices = members
 	}
 	if len(sg.devices) > room {
-		sg.outcome.Fault = fault(TooLarge, "to", "the pushes of one request may go to %d devices in all: send this one in another request", maxRecipients)
+		sg.outcome.Fault = tooManyRecipients()
 		return
 	}
 	f := s.withBroker(func(b *broker.Broker) {
@@ -253,7 +263,7 @@ func (s *Service) begin(ctx context.Context, sg *sending, room int) {
 			s.postpone(sg)
 			return
 		}
-		if sg.group != "" || len(sg.devices) > 1 || sg.topic != "" || sg.pull {
+		if sg.several() || sg.topic != "" || sg.pull {
 			sg.barrier.add()
 			s.addOverview(pushKey{sg.app, sg.id}, s.overviewOf(sg), sg.barrier)
 		}
@@ -292,7 +302,7 @@ func (s *Service) publish(b *broker.Broker, sg *sending) {
 		m := sg.message
 		m.ID, m.TopicName = id, topic
 		d.barrier = sg.barrier
-		if r := b.Send(&broker.Publish{App: app, Message: &m, Deferrer: d}); r != broker.Pending {
+		if r := b.Send(&broker.Publish{App: app, Message: &m, Deferrer: d, Local: sg.local}); r != broker.Pending {
 			d.result = r
 		}
 	}
@@ -348,7 +358,7 @@ func (s *Service) conclude(ctx context.Context, sg *sending) {
 			continue
 		}
 		worst = f
-		if sg.topic == "" && (len(sg.devices) > 1 || sg.group != "") {
+		if sg.several() {
 			now := s.cfg.Now().UnixMilli()
 			s.note(recipient{sg.app, sg.id, sg.devices[i]}, stepEnded, &fact{At: now, End: Refused, Reason: f.Reason}, nil)
 			s.waits.settle(sg.id, false)
@@ -361,7 +371,9 @@ func (s *Service) conclude(ctx context.Context, sg *sending) {
 			a.Status = Dropped // it is not connected
 		}
 	}
-	if worst != nil && (sg.topic != "" || len(a.Refused) == len(sg.devices) || len(sg.devices) == 1) {
+	if sg.partial { // the Gateway sees whether all were refused
+		sg.outcome.Fault = worst
+	} else if worst != nil && (sg.topic != "" || len(a.Refused) == len(sg.devices) || len(sg.devices) == 1) {
 		sg.outcome.Answer, sg.outcome.Fault = nil, worst
 	}
 	if sg.collapse != "" && sg.notBefore.IsZero() {

@@ -30,6 +30,27 @@ type Config struct {
 	GroupTopics bool
 	// Now returns the time. nil means time.Now.
 	Now func() time.Time
+	// Shard is which of a cluster's Shards the Service belongs to: see [Gateway]. Both are 0 for a single node.
+	Shard, Shards int
+}
+
+func (c Config) withDefaults() Config {
+	if c.Keep == 0 {
+		c.Keep = 7 * 24 * time.Hour
+	}
+	if c.MailboxAge == 0 {
+		c.MailboxAge = 7 * 24 * time.Hour
+	}
+	if c.MaxReceipts == 0 {
+		c.MaxReceipts = 10_000_000
+	}
+	if c.Largest == 0 {
+		c.Largest = 1 << 20
+	}
+	if c.Now == nil {
+		c.Now = time.Now
+	}
+	return c
 }
 
 // Service sends messages and keeps their receipts. Its methods are safe for concurrent use.
@@ -48,6 +69,7 @@ type Service struct {
 	lastID ulid.ULID // guarded by naming
 
 	claims     claims
+	turnstile  turnstile
 	collapsing sync.Mutex // held while the latest message of a collapse key is looked up and replaced
 	sent       sentTimes
 	sheets     sheets
@@ -64,22 +86,7 @@ type Service struct {
 // New returns a Service that can only track messages, until Start. It blocks while it reads which
 // broadcasts were withdrawn.
 func New(c Config) *Service {
-	if c.Keep == 0 {
-		c.Keep = 7 * 24 * time.Hour
-	}
-	if c.MailboxAge == 0 {
-		c.MailboxAge = 7 * 24 * time.Hour
-	}
-	if c.MaxReceipts == 0 {
-		c.MaxReceipts = 10_000_000
-	}
-	if c.Largest == 0 {
-		c.Largest = 1 << 20
-	}
-	if c.Now == nil {
-		c.Now = time.Now
-	}
-	s := &Service{cfg: c, ended: make(chan struct{}), schedule: schedule{changed: make(chan struct{}, 1)}}
+	s := &Service{cfg: c.withDefaults(), ended: make(chan struct{}), schedule: schedule{changed: make(chan struct{}, 1)}}
 	s.loadRecalls()
 	return s
 }

@@ -216,5 +216,8 @@ func (s *Service) sheetHistory(ctx context.Context, app, id string) (device stri
 	}
 	acks, f := second.wait(ctx)
 	device, h = readRow(stored, acks, row, madeAt(id))
+	if s.isForeign(device) { // each shard has all sheets of a single node that was restored
+		return "", nil, f
+	}
 	return device, h, f
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"time"
+
+	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
 // ledger remembers the Sessions of the rules, so that a rule that was removed leaves nothing
@@ -48,7 +50,7 @@ func (l *ledger) enter(ctx context.Context, rules []Rule) (left []entry, err err
 	for _, r := range rules {
 		e := l.entries[r.Name]
 		if e.App != r.App {
-			e = entry{App: r.App, ClientID: "webhook:" + r.Name + ":" + rand.Text()}
+			e = entry{App: r.App, ClientID: shard.Webhook + r.Name + ":" + rand.Text()}
 		}
 		next[r.Name] = e
 	}

@@ -28,7 +28,9 @@ func (s *sender) replay(ctx context.Context) (r Replayed, err error) {
 		case a.verdict == taken:
 			r.Taken += n
 			s.works(n)
-			s.heed(ctx, &a)
+			if err := s.heed(ctx, &a); err != nil {
+				return r, err
+			}
 			if err := s.letters.remove(ctx, page); err != nil {
 				return r, err
 			}

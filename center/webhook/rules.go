@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
 // storeTimeout is how long Start and SetRules wait for the Store.
@@ -26,6 +27,7 @@ func (s *Service) SetRules(rules []Rule) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
+	rules = slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return !s.broker.IsHome(shard.Webhook + r.Name) })
 	left, err := s.ledger.enter(ctx, rules)
 	if err != nil {
 		return err

@@ -252,10 +252,14 @@ func (s *sender) try(ctx context.Context, id string, messages []pull.Message) an
 	began := time.Now()
 	a := s.post(ctx, s.rule(), id, body)
 	a.took = time.Since(began)
+	if a.err == nil {
+		if a.err = s.heed(ctx, &a); a.err != nil {
+			a.verdict = away
+		}
+	}
 	switch {
 	case a.err == nil:
 		s.works(len(messages))
-		s.heed(ctx, &a)
 	case a.verdict != refused && ctx.Err() == nil: // a product that refuses something works
 		s.fails(a.err)
 	}

@@ -43,6 +43,8 @@ type Config struct {
 	Encode func(*pull.Message) any
 	// Push sends the messages for devices that are in a product's answer. nil ignores them.
 	Push *push.Service
+	// Gateway takes the place of Push in a cluster. There, a Service runs only the rules whose Sessions its shard has.
+	Gateway *push.Gateway
 	// Transport makes the requests. nil means connections of the Service's own.
 	Transport http.RoundTripper
 }

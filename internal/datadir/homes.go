@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -17,7 +18,7 @@ import (
 func RestoreCluster(ctx context.Context, dir string, shards int, r io.Reader) error {
 	h := homes{shards: shards, shared: make(map[string][]byte)}
 	err := cluster.Restore(ctx, dir, shards, r, badger.Sharding{
-		Session:  h.session,
+		Session:  func(key broker.SessionKey) int { return shard.Of(key.ClientID, shards) },
 		Retained: func(topicName string) int { return shard.OfTopic(topicName, shards) },
 		Value:    func(app, key string, value []byte) uint64 { return uint64(h.value(app, key, value)) },
 	}, h.shared)
@@ -35,13 +36,6 @@ type homes struct {
 
 func (h homes) of(clientID string) shard.Set { return shard.Only(shard.Of(clientID, h.shards)) }
 
-func (h homes) session(key broker.SessionKey) int {
-	if strings.HasPrefix(key.ClientID, "webhook:") {
-		return 0
-	}
-	return shard.Of(key.ClientID, h.shards)
-}
-
 // value returns the shards for a value. Package push lists the keys of Apps.
 func (h homes) value(app, key string, value []byte) shard.Set {
 	kind, rest, _ := strings.Cut(key, "/")
@@ -58,7 +52,12 @@ func (h homes) value(app, key string, value []byte) shard.Set {
 		return h.of(before)
 	case kind == "g":
 		return h.of(after)
-	case kind == "p": // any device may fetch it
+	case kind == "i":
+		return shard.Only(shard.OfTopic(rest, h.shards))
+	case kind == "webhook": // a dead letter
+		name, _, _ := strings.Cut(rest, "/")
+		return h.of(shard.Webhook + name)
+	case kind == "p", kind == "m", kind == "j", kind == "d": // each shard uses them for its own devices
 		return shard.All(h.shards)
 	}
 	return shard.Only(0)
@@ -75,8 +74,18 @@ func (h homes) nodeValue(key string, value []byte) shard.Set {
 		return h.of(clientID)
 	case strings.HasPrefix(kind, "bridge:"):
 		return h.of("$bridge:" + rest)
+	case kind == "n": // the number of receipts is that of no shard; they expire without it
+		return 0
+	case kind == "q", kind == "webhooks", kind == "s" && !isForTopic(value): // each shard picks what is its own
+		return shard.All(h.shards)
 	case kind == "w", strings.HasPrefix(kind, "wave:"): // about a broadcast
 		return shard.All(h.shards)
 	}
 	return shard.Only(0)
+}
+
+// isForTopic reports whether a push for later goes to a topic. Then one shard publishes it for all.
+func isForTopic(scheduled []byte) bool {
+	var p struct{ Topic string }
+	return json.Unmarshal(scheduled, &p) == nil && p.Topic != ""
 }
