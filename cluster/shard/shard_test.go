@@ -22,3 +22,9 @@ func TestSet(t *testing.T) {
 		t.Errorf("got %v and %b", got, All(Max))
 	}
 }
+
+func TestWebhookLivesWithItsName(t *testing.T) {
+	if got, want := Of("webhook:orders:RANDOM", Max), Of(Webhook+"orders", Max); got != want {
+		t.Errorf("got shard %d, want %d", got, want)
+	}
+}
