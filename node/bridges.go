@@ -72,8 +72,8 @@ func linkConfig(b config.Bridge) (c mqttlink.Config, err error) {
 // bridgeStartTimeout is how long the start of bridges waits for the Store.
 const bridgeStartTimeout = 30 * time.Second
 
-// start starts the bridges whose Sessions are at home in b, and removes what bridges that are no
-// longer in the settings have left there. Close the links before b.
+// start starts the bridges whose Sessions are at home in b, and retires the missing ones.
+// Close the links before b.
 func (all *bridges) start(ctx context.Context, b *broker.Broker, store broker.Store) (links, error) {
 	values, ok := store.(broker.ValueStore)
 	if !ok && len(all.configs) > 0 {
@@ -84,12 +84,16 @@ func (all *bridges) start(ctx context.Context, b *broker.Broker, store broker.St
 	}
 	ctx, cancel := context.WithTimeout(ctx, bridgeStartTimeout)
 	defer cancel()
-	removed, err := mqttlink.Prune(ctx, b, values, all.configs)
-	for _, name := range removed {
-		all.log.Info("bridge_removed", "bridge", name)
-	}
+	missing, err := mqttlink.Missing(ctx, values, all.configs)
 	if err != nil {
 		all.log.Warn("bridge_not_removed", "error", err)
+	}
+	for _, c := range missing {
+		if exists, err := mqttlink.Retire(ctx, b, c); err != nil {
+			all.log.Warn("bridge_not_removed", "bridge", c.Name, "error", err)
+		} else if exists {
+			all.log.Warn("bridge_removed", "bridge", c.Name)
+		}
 	}
 	var started links
 	for _, c := range all.configs {

@@ -3,6 +3,7 @@ package node
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,40 @@ func TestBridgesOverAllTransports(t *testing.T) {
 			delete(missing, name)
 		case <-time.After(limit):
 			t.Fatalf("got nothing at %v", missing)
+		}
+	}
+}
+
+// A shard's next leader opens the Store in the same way, and its settings may be older.
+func TestBridgeKeepsItsMessagesWhileTheSettingsLackIt(t *testing.T) {
+	const each = 5
+	arrived := make(bridged, 100)
+	cloud := embed(t, Config{Hooks: []broker.Hook{arrived}}, "mqtt://127.0.0.1:0")
+	to := func(url string) config.Bridges { return config.Bridges{"up": {URL: url, Topics: []string{"edge/#"}}} }
+	dir := t.TempDir()
+	start := func(bridges config.Bridges) running {
+		s := config.Default()
+		s.Data, s.API, s.Bridges = dir, "off", bridges
+		return embed(t, Config{Settings: s}, "mqtt://127.0.0.1:0")
+	}
+	for run, bridges := range []config.Bridges{to(strings.Replace(cloud.Addresses()[0], "mqtt", "ws", 1)), nil} { // cloud has no WebSocket
+		edge := start(bridges)
+		for i := range each {
+			_, err := edge.Publish(t.Context(), "", &broker.Message{TopicName: "edge/" + strconv.Itoa(run*each+i), QoS: 1})
+			orFatal(t, err)
+		}
+		orFatal(t, edge.end())
+	}
+	_, err := start(to(cloud.Addresses()[0])).Publish(t.Context(), "", &broker.Message{TopicName: "edge/last", QoS: 1})
+	orFatal(t, err)
+	for i := range 2 * each {
+		select {
+		case got := <-arrived:
+			if got != "edge/"+strconv.Itoa(i) {
+				t.Fatalf("got %s, want message %d", got, i)
+			}
+		case <-time.After(limit):
+			t.Fatalf("got nothing, want message %d", i)
 		}
 	}
 }

@@ -10,8 +10,9 @@ import (
 type client interface {
 	// connect blocks until the remote broker has accepted the connection.
 	connect(Credentials) error
-	// subscribe and unsubscribe send a request. The screen has the answer.
-	subscribe(l *lane)
+	// subscribe and unsubscribe send a request. The screen has the answer. Without retained, MQTT 5 asks
+	// for retained messages only if the subscription is new.
+	subscribe(l *lane, retained bool)
 	unsubscribe(filter string)
 	// publish sends p, of QoS 0 or 1, after all earlier messages. It does not wait for the answer.
 	publish(p *packet.PublishOut) (*answer, error)

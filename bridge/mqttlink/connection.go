@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 )
 
@@ -59,10 +60,16 @@ func (l *Link) connect(ctx context.Context, u *url.URL) (*connection, error) {
 		c := &connection{dialect: d, link: l, url: u, arrivals: make(chan incoming, l.cfg.MaxInflight)}
 		c.ctx, c.fail = context.WithCancelCause(ctx)
 		if err = c.open(who); err == nil {
+			l.lastGood = c.plan()
 			return c, nil
 		}
 		err = c.close(err)
+		c.doubtSession(ctx, err)
 		hungUp := errors.Is(err, errHungUp) && c.wire.screen.connAck.Load() == nil // how some brokers refuse a version
+		if hungUp && l.lastGood == c.plan() {
+			l.lastGood = "" // more likely the line was cut, so this dialect gets another chance
+			break
+		}
 		if !hungUp && !errors.Is(err, refusal{packet.TypeConnAck, packet.UnsupportedProtocolVersion}) {
 			break
 		}
@@ -136,11 +143,15 @@ func (c *connection) serve() error {
 // begin attaches the local Session, subscribes on both sides, and lets messages flow.
 func (c *connection) begin() (err error) {
 	l := c.link
-	if c.local, err = l.attach(c.ctx, c.fail); err != nil {
+	if !c.granted.SessionPresent {
+		l.record.Settled = ""    // the next CONNACK calls this Session present, even if it gets no subscriptions
+		_ = l.record.save(c.ctx) // only a restart needs it
+	}
+	if c.local, err = l.attach(c.ctx, broker.NeverExpires, c.fail); err != nil {
 		return err
 	}
 	c.work.Go(func() { c.fail(c.receive()) }) // stored messages may come before a SUBACK
-	firstTime := !c.granted.SessionPresent || l.record.Settled != c.plan()
+	firstTime := l.record.Settled != c.plan()
 	if err := c.subscribe(firstTime); err != nil {
 		return err
 	}

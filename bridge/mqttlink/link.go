@@ -29,6 +29,7 @@ type Link struct {
 	scratch   [2]*broker.Scratch
 	record    *record
 	downLines map[*url.URL]*rarely
+	lastGood  string // the plan of the latest connection, until the remote broker hangs up on it
 
 	// Safe for concurrent use.
 	memory memory
@@ -60,6 +61,8 @@ func Start(ctx context.Context, b *broker.Broker, store broker.ValueStore, c Con
 	if err := l.collect(ctx); err != nil {
 		return nil, err
 	}
+	r.MaxQueuedMessages, r.MaxQueuedBytes = c.MaxQueuedMessages, c.MaxQueuedBytes
+	_ = r.save(ctx) // a full disk must not stop the Link that can empty it; each connection saves again
 	l.setConnected(0)
 	c.Guard.add(l)
 	running, stop := context.WithCancel(context.Background())

@@ -173,7 +173,7 @@ func TestStateTopic(t *testing.T) {
 	})
 }
 
-func TestChangedAndRemovedLinksLeaveNothing(t *testing.T) {
+func TestChangedLinksLeaveNothing(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v packet.Version) {
 		edge, cloud := twoSites(t)
 		for _, pattern := range []string{"old", "new"} {
@@ -184,10 +184,28 @@ func TestChangedAndRemovedLinksLeaveNothing(t *testing.T) {
 				t.Errorf("got %d subscriptions, want the watcher's and one more", got)
 			}
 		}
-		for gone, keep := range [][]Config{{{Name: "up"}}, nil} {
-			ended, err := Prune(t.Context(), edge.broker, edge.store, keep)
-			if got := edge.broker.Stats().Subscriptions; err != nil || len(ended) != gone || got != int64(2-gone) {
-				t.Errorf("got %q, %v and %d subscriptions, want %d Links ended", ended, err, got, gone)
+	})
+}
+
+func TestRetiredLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		edge, nowhere := newSite(t, broker.Config{}), &road{down: true}
+		c := Config{Name: "up", MaxQueuedMessages: 7, MaxQueuedBytes: 8000}
+		edge.link(nowhere, c).Close()
+		missing, err := Missing(t.Context(), edge.store, nil)
+		if err != nil || len(missing) != 1 || missing[0].Session() != c.Session() || missing[0].Reservation() != c.Reservation() {
+			t.Fatalf("got %+v, %v, want the Link with its bounds", missing, err)
+		}
+		_, err = Retire(t.Context(), edge.broker, c)
+		must(t, err)
+		edge.link(nowhere, c).Close()
+		if got := edge.broker.ClientsOf(t.Context(), []broker.SessionKey{c.Session()}); len(got) != 1 || got[0].Expiry >= 0 {
+			t.Errorf("got %+v, want a Session that never expires", got)
+		}
+		for i, wait := range []time.Duration{0, retiredExpiry - time.Hour, 2 * time.Hour} { // the second call gives no more time
+			pass(wait)
+			if exists, err := Retire(t.Context(), edge.broker, c); err != nil || exists != (i < 2) {
+				t.Errorf("call %d: got %v, %v, want %v", i, exists, err, i < 2)
 			}
 		}
 	})

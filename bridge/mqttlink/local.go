@@ -19,8 +19,9 @@ const (
 
 // Values of Retain Handling.
 const (
-	sendRetained = 0
-	skipRetained = 2
+	sendRetained  = 0
+	retainedIfNew = 1
+	skipRetained  = 2
 )
 
 // local is a connection to the Link's Session. It implements broker.Link.
@@ -93,12 +94,13 @@ func (c *local) detach(sc *broker.Scratch) {
 	c.Session.Detach(sc, c.Epoch, broker.Leave{Graceful: true})
 }
 
-// attach connects to the Link's Session. end is called if the Broker ends the connection.
-func (l *Link) attach(ctx context.Context, end context.CancelCauseFunc) (*local, error) {
+// attach connects to the Link's Session, and gives it an expiry in seconds. end is called if the Broker
+// ends the connection.
+func (l *Link) attach(ctx context.Context, expiry uint32, end context.CancelCauseFunc) (*local, error) {
 	c := &local{deliveries: make(chan delivery, maxDeliveries), yielded: make(chan struct{}, 1), end: end}
 	connected := make(chan broker.Connected, 1)
 	l.broker.Connect(l.scratch[out], &broker.Connect{
-		App: l.app, ClientID: l.session.ClientID, Expiry: broker.NeverExpires, ReceiveMaximum: l.cfg.MaxInflight,
+		App: l.app, ClientID: l.session.ClientID, Expiry: expiry, ReceiveMaximum: l.cfg.MaxInflight,
 		Link: c, Internal: true, Mark: protocol, Protocol: protocol,
 	}, func(r broker.Connected) { connected <- r })
 	var err error
@@ -146,7 +148,7 @@ func (c *local) subscribe(ctx context.Context, sc *broker.Scratch, ls lanes, ret
 
 // collect makes the Session collect the messages of the outgoing lanes, and no others.
 func (l *Link) collect(ctx context.Context) error {
-	c, err := l.attach(ctx, func(error) {})
+	c, err := l.attach(ctx, broker.NeverExpires, func(error) {})
 	if err != nil {
 		return err
 	}

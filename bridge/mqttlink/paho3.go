@@ -50,7 +50,7 @@ func (p *paho3) connect(who Credentials) error {
 	return p.connecting.Error()
 }
 
-func (p *paho3) subscribe(l *lane) { p.paho.Subscribe(l.filter, byte(l.qos), nil) }
+func (p *paho3) subscribe(l *lane, _ bool) { p.paho.Subscribe(l.filter, byte(l.qos), nil) }
 
 func (p *paho3) unsubscribe(filter string) { p.paho.Unsubscribe(filter) }
 

@@ -68,9 +68,13 @@ func (p *paho5) arrive(from *packets.Publish) {
 	p.conn.arrive(incoming{m, func() { p.state.acknowledge(from) }})
 }
 
-func (p *paho5) subscribe(l *lane) {
+func (p *paho5) subscribe(l *lane, retained bool) {
+	handling := byte(retainedIfNew)
+	if retained {
+		handling = sendRetained
+	}
 	granted, err := p.paho.Subscribe(p.conn.ctx, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{
-		{Topic: l.filter, QoS: byte(l.qos), NoLocal: true, RetainAsPublished: true},
+		{Topic: l.filter, QoS: byte(l.qos), NoLocal: true, RetainAsPublished: true, RetainHandling: handling},
 	}})
 	if granted == nil {
 		p.conn.fail(err)

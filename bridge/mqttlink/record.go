@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +24,11 @@ type record struct {
 	Remote []string `json:"remote"`
 	// Settled describes the Routes for which the remote broker has granted all subscriptions.
 	Settled string `json:"settled"`
+	// Unsure means that a CONNECT has got no answer since then. It may have begun a Session without them.
+	Unsure bool `json:"unsure,omitempty"`
+	// MaxQueuedMessages and MaxQueuedBytes are those of Config, for a node whose settings lack the Link.
+	MaxQueuedMessages int `json:"max_queued_messages,omitempty"`
+	MaxQueuedBytes    int `json:"max_queued_bytes,omitempty"`
 
 	store  broker.ValueStore
 	key    string
@@ -69,36 +73,4 @@ func (r *record) save(ctx context.Context) error {
 // without returns the filters that are not among others.
 func without(filters, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(filters), func(f string) bool { return slices.Contains(others, f) })
-}
-
-// maxPruned bounds the records that one call of Prune looks at.
-const maxPruned = 1000
-
-// Prune ends the Sessions of all Links that have run on b and are not in keep, with the messages
-// that wait in them. They would collect messages for ever. It returns the names of these Links, and
-// blocks while it uses store, which is that of b.
-func Prune(ctx context.Context, b *broker.Broker, store broker.ValueStore, keep []Config) (ended []string, err error) {
-	var records []broker.Value
-	loaded := make(commit, 1)
-	store.LoadValues("", recordPrefix, "", maxPruned, func(vs []broker.Value, _ bool, err error) {
-		records = vs
-		loaded <- err
-	})
-	if err := loaded.wait(ctx); err != nil {
-		return nil, fmt.Errorf("list the stored bridges: %w", err)
-	}
-	for _, r := range records {
-		if slices.ContainsFunc(keep, func(c Config) bool { return recordKey(&c) == r.Key }) {
-			continue
-		}
-		var c Config
-		c.App, c.Name, _ = strings.Cut(strings.TrimPrefix(r.Key, recordPrefix), "/")
-		app := b.App(c.App) // it may have had no client yet
-		if err := b.EndSession(ctx, app.Name(), c.Session().ClientID); err != nil && !errors.Is(err, broker.ErrNoSession) {
-			return ended, fmt.Errorf("end the Session of the bridge %s: %w", c.Name, err)
-		}
-		store.SetValue("", r.Key, nil, time.Time{}, nil)
-		ended = append(ended, c.Name)
-	}
-	return ended, nil
 }

@@ -1,7 +1,9 @@
 package mqttlink
 
 import (
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
@@ -10,6 +12,15 @@ import (
 // plan returns a text that changes whenever the remote Session needs other subscriptions.
 func (c *connection) plan() string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, c.url.Host, c.dialect, c.link.cfg.RemoteClientID, c.link.lanes)))
+}
+
+// doubtSession notes that an attempt, which has failed with err, may have begun a new remote Session.
+func (c *connection) doubtSession(ctx context.Context, err error) {
+	r := c.link.record
+	if _, refused := errors.AsType[refusal](err); !refused && c.wire != nil && r.Settled == c.plan() {
+		r.Unsure = true
+		_ = r.save(ctx) // only a restart needs it
+	}
 }
 
 // subscribe gives the remote Session the subscriptions of the incoming lanes, and ends its others. A
@@ -24,10 +35,11 @@ func (c *connection) subscribe(firstTime bool) error {
 	}
 	plan, refusals := c.plan(), uint64(0)
 	for _, lane := range l.lanes[in] {
-		if !lane.wantsRetained(firstTime) { // in MQTT 3 each SUBSCRIBE brings them
+		retained := lane.wantsRetained(firstTime)
+		if !retained && !l.record.Unsure { // in MQTT 3 each SUBSCRIBE brings them
 			continue
 		}
-		codes, err := c.ask(packet.TypeSubAck, func() { c.client.subscribe(&lane) })
+		codes, err := c.ask(packet.TypeSubAck, func() { c.client.subscribe(&lane, retained) })
 		if err != nil {
 			return err
 		}
@@ -42,7 +54,7 @@ func (c *connection) subscribe(firstTime bool) error {
 		}
 	}
 	l.stats.refusedFilters.Store(refusals)
-	l.record.Remote, l.record.Settled = filters, plan
+	l.record.Remote, l.record.Settled, l.record.Unsure = filters, plan, false
 	_ = l.record.save(c.ctx) // without it, the same is only done again after a restart
 	return nil
 }
