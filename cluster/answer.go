@@ -24,6 +24,7 @@ func (c *Cluster) answer(ctx context.Context, req request) (a answer, err error)
 	}
 	switch {
 	case req.Op == opHello:
+		a.Reach, _ = c.reach.load()
 	case req.Op == opState: // also for a node that has yet to learn that it is no member
 		a.State = s
 	case req.Op == opAdmit && req.Joiner == req.From:

@@ -84,6 +84,12 @@ func TestCommands(t *testing.T) {
 	if err := ss.Restore(io.NopCloser(strings.NewReader(string(old)))); err != nil || string(ss.load().Values["k"]) != "v" {
 		t.Errorf("after an older entry and snapshot: got %q, %v, want v", ss.load().Values, err)
 	}
+	for i, w := range []string{`"id":1`, `"id":2,"delete":true`, `"id":1`} {
+		ss.Apply(&raft.Log{Index: uint64(10 + i), Data: []byte(`{"write":{"key":"k",` + w + `}}`)})
+	}
+	if len(ss.load().Values) > 0 {
+		t.Error("a repeated write has brought back a deleted value")
+	}
 	for _, bad := range []*state{nil, {ID: "x", Index: 10}, {ID: "other", Index: 10, First: table, Table: table}} {
 		if ss.accept(bad) == nil {
 			t.Errorf("accepted %+v", bad)

@@ -71,6 +71,7 @@ type answer struct {
 	From  sender     `json:"from"`
 	Error *callError `json:"error,omitempty"`
 
+	Reach  placement.Reach    `json:"reach,omitzero"`
 	Sees   []placement.NodeID `json:"sees,omitempty"`
 	State  *state             `json:"state,omitempty"`
 	Report placement.Report   `json:"report,omitzero"`

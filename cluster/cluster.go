@@ -4,7 +4,7 @@
 // three or five nodes, changes it. Every node keeps the newest committed state that it has seen on disk, and so
 // opens its shards without asking anybody. Four loops run on each node:
 //
-//   - join.go, then contact.go: enters a cluster, and finds the members that gossip has lost
+//   - join.go, then contact.go: enters a cluster, and checks the links to its members
 //   - state.go: fetches a newer state when another node has one
 //   - copies.go: opens and deletes copies as the table says
 //   - lead.go: on the leader of the meta group, runs the planner of package placement
@@ -69,13 +69,15 @@ type Cluster struct {
 	ctx     context.Context // ends at Close
 	stop    context.CancelFunc
 
-	running  sync.WaitGroup
-	states   states
-	newcomer newcomer
-	notices  notices
-	copies   []atomic.Pointer[localCopy] // by group; nil where this node has none
-	leading  atomic.Pointer[leadership]  // nil unless this node leads the meta group
-	leader   atomic.Pointer[sighting]    // the last call from the leader of the meta group
+	running    sync.WaitGroup
+	states     states
+	newcomer   newcomer
+	notices    notices
+	reach      reach
+	contacting sync.Map                    // what keepContact has under way
+	copies     []atomic.Pointer[localCopy] // by group; nil where this node has none
+	leading    atomic.Pointer[leadership]  // nil unless this node leads the meta group
+	leader     atomic.Pointer[sighting]    // the last call from the leader of the meta group
 }
 
 // Open opens the directory and the ports. It does not wait for other nodes. The caller must close the Cluster.
@@ -200,6 +202,16 @@ func (c *Cluster) pause(d time.Duration) bool {
 	case <-c.ctx.Done():
 	}
 	return c.ctx.Err() == nil
+}
+
+// beside runs f in the background, unless the last one with that key still runs.
+func (c *Cluster) beside(underWay *sync.Map, key any, f func()) {
+	if _, busy := underWay.LoadOrStore(key, true); !busy {
+		c.running.Go(func() {
+			defer underWay.Delete(key)
+			f()
+		})
+	}
 }
 
 // offer sends v unless ch is full.

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/placement"
@@ -33,7 +32,8 @@ func (c *Cluster) keepContact() {
 	up := make(map[placement.NodeID]bool)
 	for size, open := 0, true; open; open = c.pause(contactEvery) {
 		s := c.states.load()
-		c.search(s)
+		c.greetAll(s)
+		c.stepAside()
 		if m, _ := s.Table.Named(c.cfg.Node); m.Address != c.self.Address {
 			_, _ = c.callLeader(c.ctx, request{Op: opMove, Joiner: c.sender()}) // the leader logs a refusal
 		}
@@ -47,32 +47,30 @@ func (c *Cluster) keepContact() {
 	}
 }
 
-// search greets the members that gossip has given up, which it never tries again by itself. While the leader of
-// the meta group is silent, it greets all: one may have a newer state, or be back with an empty disk.
-func (c *Cluster) search(s *state) {
-	targets := make(map[string]placement.NodeID)
-	for _, m := range s.Table.Members {
-		if !c.gossip.alive(m.ID) || !c.leader.Load().within(time.Second) {
-			targets[c.addressOf(m.ID)] = m.ID
-		}
-	}
-	if len(targets) == 0 {
-		return
-	}
-	var asking sync.WaitGroup
-	greet := func(address string, id placement.NodeID) {
+// greetAll greets the other members. One may have a newer state, be back with an empty disk, or have been given
+// up by gossip, which never tries again by itself. While one is missing it greets the seeds, too.
+func (c *Cluster) greetAll(s *state) {
+	greet := func(address string, id placement.NodeID) (answer, bool) {
 		a, err := c.ask(c.ctx, address, request{Op: opHello, To: id})
-		if err == nil && a.From.Cluster == s.ID {
-			c.gossip.meet(c.ctx, a.From, address)
+		ok := err == nil && a.From.Cluster == s.ID
+		if ok {
+			c.beside(&c.contacting, a.From.Member, func() { c.gossip.meet(c.ctx, a.From, address) })
+		}
+		return a, ok
+	}
+	for _, m := range s.Table.Members {
+		if m.ID != c.self.ID {
+			c.beside(&c.contacting, m.ID, func() {
+				a, ok := greet(c.addressOf(m.ID), m.ID)
+				c.reach.note(c.states.load().Table, c.self.ID, m.ID, a.Reach, ok)
+			})
 		}
 	}
-	for address, id := range targets {
-		asking.Go(func() { greet(address, id) })
+	if own, _ := c.reach.load(); len(own.Peers) < len(s.Table.Members)-1 {
+		for _, address := range c.cfg.Seeds {
+			c.beside(&c.contacting, address, func() { greet(address, "") })
+		}
 	}
-	for _, address := range c.cfg.Seeds {
-		asking.Go(func() { greet(address, "") })
-	}
-	asking.Wait()
 }
 
 // logPresence returns which of the other members are up, and logs the differences to before.

@@ -81,10 +81,12 @@ func (c *Cluster) keepCopy(g int, serve shard.ServeFunc) error {
 		if meta, ok := old.group.(*metaGroup); old.id == id && (!ok || !meta.mustReopen()) {
 			return c.bootstrap(g, old)
 		}
-		c.copies[g].Store(nil)
 		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 		defer cancel()
-		_ = old.group.Close(ctx) // it has failed already, or its files are deleted
+		// Other errors do not matter: it has failed already, or its files are deleted.
+		if err := old.group.Close(ctx); ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			return err // it may still write into the directory
+		}
 	}
 	err := c.dir.prepare(g, id)
 	if id == "" {

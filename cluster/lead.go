@@ -65,19 +65,9 @@ func (c *Cluster) lead() {
 	}
 }
 
-// beside runs f in the background, unless the last one with that key still runs.
-func (c *Cluster) beside(l *leadership, key any, f func()) {
-	if _, busy := l.asking.LoadOrStore(key, true); !busy {
-		c.running.Go(func() {
-			defer l.asking.Delete(key)
-			f()
-		})
-	}
-}
-
 func (c *Cluster) collectReports(l *leadership) {
 	for _, m := range c.states.load().Table.Members {
-		c.beside(l, m.ID, func() {
+		c.beside(&l.asking, m.ID, func() {
 			asked := l.now()
 			if a, err := c.ask(c.ctx, c.addressOf(m.ID), request{Op: opReport, To: m.ID}); err == nil {
 				l.mu.Lock()
@@ -100,7 +90,7 @@ func (c *Cluster) plan(l *leadership) bool {
 		return false
 	}
 	for _, o := range orders {
-		c.beside(l, o.Group, func() {
+		c.beside(&l.asking, o.Group, func() {
 			_, _ = c.ask(c.ctx, c.addressOf(o.Leader.Node()), request{Op: opOrder, To: o.Leader.Node(), Order: o})
 		})
 	}

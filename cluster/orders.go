@@ -12,6 +12,7 @@ var errStaleOrder = errors.New("the order does not apply")
 // report tells the planner about this node's copies.
 func (c *Cluster) report() placement.Report {
 	r := placement.Report{Version: c.states.load().Table.Version, Copies: make(map[int]placement.Copy)}
+	_, r.Sidelined = c.reach.load()
 	for g := range c.copies {
 		if lc := c.copies[g].Load(); lc != nil {
 			lc.mu.Lock()

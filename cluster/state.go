@@ -18,11 +18,12 @@ var errOvertaken = errors.New("the table has changed meanwhile")
 
 // state is what the meta group has agreed on. It is never changed, only replaced.
 type state struct {
-	ID     string            `json:"id"`    // random; chosen when the cluster was formed
-	First  *placement.Table  `json:"first"` // it has the first voters of each group
-	Index  uint64            `json:"index"` // of the last entry in the meta group's log that it includes
-	Table  *placement.Table  `json:"table"`
-	Values map[string][]byte `json:"values,omitempty"`
+	ID      string            `json:"id"`    // random; chosen when the cluster was formed
+	First   *placement.Table  `json:"first"` // it has the first voters of each group
+	Index   uint64            `json:"index"` // of the last entry in the meta group's log that it includes
+	Table   *placement.Table  `json:"table"`
+	Values  map[string][]byte `json:"values,omitempty"`
+	Written []uint64          `json:"written,omitempty"` // IDs of the last writes
 }
 
 func (s *state) check(shards int) error {
@@ -88,7 +89,7 @@ func (ss *states) Apply(entry *raft.Log) any {
 	switch {
 	case err != nil:
 	case cmd.Write != nil:
-		next.Values, err = cmd.Write.apply(next.Values)
+		err = next.write(cmd.Write)
 	case cmd.Table.Check(next.Table.Meta()) != nil || cmd.Table.Version != next.Table.Version+1:
 		err = errOvertaken
 	default:

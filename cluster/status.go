@@ -36,9 +36,12 @@ func (c *Cluster) Status(ctx context.Context) overview.Cluster {
 	return overview.Of(c.cfg.Name, c.cfg.Node, s.Table, locals)
 }
 
-// InTouch reports whether this node hears from the coordinator, or from the leader of one of its shards. It does
-// not block.
+// InTouch reports whether this node hears from the coordinator, or from the leader of one of its shards, and is
+// not the one that a broken link leaves out. It does not block.
 func (c *Cluster) InTouch() bool {
+	if own, sidelined := c.reach.load(); sidelined && own.Stranded {
+		return false
+	}
 	for g := range c.copies {
 		if lc := c.copies[g].Load(); lc != nil && lc.group != nil && lc.group.Status().Leader != "" {
 			return true
@@ -48,7 +51,7 @@ func (c *Cluster) InTouch() bool {
 }
 
 func (c *Cluster) localStatus() overview.Local {
-	l := overview.Local{Release: c.cfg.Release, Advice: c.advice(len(c.states.load().Table.Members)), Copies: make(map[int]overview.LocalCopy)}
+	l := overview.Local{Release: c.cfg.Release, CutLink: c.cutLink(), Advice: c.advice(len(c.states.load().Table.Members)), Copies: make(map[int]overview.LocalCopy)}
 	for g, reported := range c.report().Copies {
 		o := overview.LocalCopy{Copy: reported}
 		if lc := c.copies[g].Load(); lc != nil && lc.group == nil {

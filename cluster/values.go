@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -12,13 +14,27 @@ import (
 const (
 	maxValueBytes = 4 << 20 // of all keys and values together
 	valueOverhead = 32      // counted for each key
+	maxWritten    = 1024    // IDs of writes that are remembered
 )
 
 // write changes one value.
 type write struct {
+	ID     uint64 `json:"id,omitempty"` // random; the same when it is repeated after a lost answer
 	Key    string `json:"key"`
 	Value  []byte `json:"value"`
 	Delete bool   `json:"delete,omitempty"`
+}
+
+// write changes a state that nobody else has yet. A repetition does nothing: it could bring back a key that was
+// revoked in between.
+func (s *state) write(w *write) (err error) {
+	if slices.Contains(s.Written, w.ID) {
+		return nil
+	}
+	if s.Values, err = w.apply(s.Values); err == nil && w.ID != 0 {
+		s.Written = append([]uint64{w.ID}, s.Written[:min(len(s.Written), maxWritten-1)]...)
+	}
+	return err
 }
 
 // apply returns a changed copy of values, or values itself and an error.
@@ -67,10 +83,10 @@ func (c *Cluster) Put(ctx context.Context, key string, value []byte) error {
 	if !utf8.ValidString(key) {
 		return errors.New("the key is not UTF-8")
 	}
-	return c.change(ctx, request{Op: opWrite, Write: &write{Key: key, Value: value}})
+	return c.change(ctx, request{Op: opWrite, Write: &write{ID: rand.Uint64(), Key: key, Value: value}})
 }
 
 // Delete is like Put, but removes the value if there is one.
 func (c *Cluster) Delete(ctx context.Context, key string) error {
-	return c.change(ctx, request{Op: opWrite, Write: &write{Key: key, Delete: true}})
+	return c.change(ctx, request{Op: opWrite, Write: &write{ID: rand.Uint64(), Key: key, Delete: true}})
 }

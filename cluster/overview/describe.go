@@ -30,6 +30,9 @@ func Of(cluster, node string, t *placement.Table, locals map[placement.NodeID]Lo
 			n.State = Down
 			c.note(Degraded, n.Name+" does not answer: "+c.remedy(n.Name))
 		}
+		if local.CutLink != "" {
+			c.note(Degraded, local.CutLink)
+		}
 		c.note(Healthy, local.Advice...)
 		n.count(c.Shards)
 		c.Nodes = append(c.Nodes, n)

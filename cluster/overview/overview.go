@@ -69,6 +69,7 @@ type Copy struct {
 // Local is what one node contributes.
 type Local struct {
 	Release string            `json:"release"`
+	CutLink string            `json:"cut_link,omitempty"` // says which one, if any
 	Advice  []string          `json:"advice"`
 	Copies  map[int]LocalCopy `json:"copies"` // by group
 }

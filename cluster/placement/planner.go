@@ -45,6 +45,9 @@ func (p *Planner) Observe(node NodeID, asked time.Duration, r Report) {
 	if !known || asked-h.asked >= downAfter {
 		h = heard{upSince: asked}
 	}
+	if r.Sidelined {
+		h.upSince = asked
+	}
 	if asked-h.marked >= lagAllowed {
 		h.earlier, h.mark, h.marked = h.mark, r, asked
 	}

@@ -4,8 +4,9 @@ import "slices"
 
 // Report is what a node says about its copies.
 type Report struct {
-	Version uint64       `json:"version"`          // of the node's Table, read before the copies were looked at
-	Copies  map[int]Copy `json:"copies,omitempty"` // by group
+	Version   uint64       `json:"version"`             // of the node's Table, read before the copies were looked at
+	Copies    map[int]Copy `json:"copies,omitempty"`    // by group
+	Sidelined bool         `json:"sidelined,omitempty"` // it should lead nothing: see Reach
 }
 
 // Copy is the state of a node's part in a Raft group.

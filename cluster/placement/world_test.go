@@ -28,10 +28,10 @@ type world struct {
 }
 
 type modelNode struct {
-	id         NodeID
-	down, full bool
-	table      *Table
-	copies     map[int]Copy
+	id              NodeID
+	down, full, cut bool
+	table           *Table
+	copies          map[int]Copy
 }
 
 func newWorld(t *testing.T, seed uint64, nodes, shards int) *world {
@@ -114,7 +114,7 @@ func (w *world) replicate(g int) {
 }
 
 func (w *world) report(n *modelNode) Report {
-	r := Report{Version: n.table.Version, Copies: make(map[int]Copy)}
+	r := Report{Version: n.table.Version, Sidelined: n.cut, Copies: make(map[int]Copy)}
 	for g, c := range n.copies {
 		if w.groups[g].Leads && w.groups[g].ID == c.ID {
 			c = w.groups[g]
@@ -228,6 +228,8 @@ func (w *world) do(line string) {
 		}
 	case "fill-disk", "free-disk":
 		w.node(m.ID).full = verb == "fill-disk"
+	case "cut-link", "mend-link":
+		w.node(m.ID).cut = verb == "cut-link"
 	case "lose-shard-0":
 		w.node(m.ID).copies[0] = Copy{ID: w.table.Groups[0].On(m.ID), Lost: true}
 	case "new-planner":
