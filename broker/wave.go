@@ -23,6 +23,8 @@ type Wave struct {
 	opened time.Time // when entry was made
 	before uint64    // position before the last Advance
 
+	transient bool // see HasTransient
+
 	roster roster // guarded by the mutex of the App's shares
 }
 
@@ -79,6 +81,7 @@ func (w *Wave) muster() {
 		for _, s := range a.shards[i].sessions() {
 			s.mu.Lock()
 			if _, ok := s.broadcastItem(&w.message); ok {
+				w.meet(s)
 				a.shares.locked(func() { w.roster.add(s.clientID) })
 			}
 			s.mu.Unlock()
@@ -86,6 +89,15 @@ func (w *Wave) muster() {
 	}
 	a.shares.locked(w.roster.seal)
 }
+
+// meet notes what kind of Session a subscriber has. s.mu must be held.
+func (w *Wave) meet(s *Session) {
+	w.transient = w.transient || s.in(online) && !s.lasting() && !s.client.has(internal)
+}
+
+// HasTransient reports whether the Wave has met subscribers whose Sessions end with their connections.
+// After a restart nothing is known of these, so Advance passes over those that are not back yet.
+func (w *Wave) HasTransient() bool { return w.transient }
 
 // joinWave makes sure that a Session that has just subscribed, or woken, gets its turn.
 func (s *Session) joinWave(sub *Subscribe) {
@@ -210,6 +222,7 @@ func (w *Wave) offer(sc *Scratch, due []string, last bool) (n int) {
 		s.mu.Lock()
 		if it, ok := s.broadcastItem(m); ok {
 			n++
+			w.meet(s)
 			if it.log = w.place; !s.offerLocked(&p, &it).OK() {
 				s.dropped(sc, m, DropSlow)
 			}

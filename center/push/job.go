@@ -112,6 +112,8 @@ type jobRecord struct {
 	Refused int    `json:"refused,omitempty"`
 	// Position takes the place of Cursor for a broadcast: see jobwave.go.
 	Position uint64 `json:"position,omitempty"`
+	// Transient means that a restart ends the Sessions of some who subscribe to the broadcast.
+	Transient bool `json:"transient,omitempty"`
 
 	NotBefore int64 `json:"not_before,omitempty"` // this and all others in ms since 1970; 0 means none
 	Started   int64 `json:"started,omitempty"`

@@ -14,11 +14,18 @@ import (
 // maxWaveStep is the largest number of devices in one step. Other writes wait for the disk meanwhile.
 const maxWaveStep = 1000
 
+// comeBack is how long a broadcast that was interrupted waits for devices whose Sessions have ended with
+// the node. Otherwise it would find nobody, and be done at once.
+const comeBack = time.Minute
+
 // openWave makes the Wave of a job, at the position that it has reached. It ends the job if a hook stops
 // the message.
 func (s *Service) openWave(q *jobQueue, j *job) *Fault {
 	m := j.message.message()
 	m.ID = j.id + string(counted)
+	if j.record.Transient {
+		j.due = s.cfg.Now().Add(comeBack)
+	}
 	var err error
 	f := s.withBroker(func(b *broker.Broker) {
 		j.wave, err = b.App(q.app).NewWave(&m, time.Duration(j.message.TTL)*time.Second, j.record.Position)
@@ -54,7 +61,7 @@ func (s *Service) stepWave(q *jobQueue, j *job, rate int, now time.Time) *Fault 
 		step.barrier.add()
 		turns := j.wave.Advance(min(r.Share.of(max(rate/stepsASecond, owed)), maxWaveStep), step, func(position uint64, turns int) {
 			r.Position, r.Done = position, r.Done+turns
-			r.Devices = r.Done + j.wave.Left()
+			r.Devices, r.Transient = r.Done+j.wave.Left(), r.Transient || j.wave.HasTransient()
 			step.barrier.add()
 			s.saveJob(q.app, j.id, r, step)
 		})

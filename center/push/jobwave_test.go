@@ -140,6 +140,27 @@ func TestBroadcastSleepers(t *testing.T) {
 	}
 }
 
+// TestBroadcastAwaitsTransient skips no device that has lost its Session with the node, and is soon back.
+func TestBroadcastAwaitsTransient(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node) {
+		n.transient = true
+		before := n.crowd("d", 100, everybody)
+		id := n.push(`{"to":{"broadcast":true},"payload":"x","rate":10}`).ID
+		time.Sleep(3*time.Second - time.Millisecond)
+		before.want(t, "x", 30)
+		before.leave()
+		n = n.restart()
+		defer n.stop()
+		time.Sleep(20 * time.Second)
+		n.transient = true
+		after := n.crowd("d", 100, everybody)
+		defer after.leave()
+		time.Sleep(2 * time.Minute)
+		after.want(t, "x", 70)
+		n.wantJob(id, push.JobDone, 100)
+	})
+}
+
 // TestBroadcastNewcomers sends to those who subscribe before their turn, also if they are very many, and
 // counts the time to live from then.
 func TestBroadcastNewcomers(t *testing.T) {

@@ -25,6 +25,8 @@ type node struct {
 	t      *testing.T
 	broker *broker.Broker
 	disk   broker.ValueStore
+
+	transient bool // the Sessions of its devices end with their connections
 }
 
 func newNode(t *testing.T) *node { return startNode(t, memory.New()) }
@@ -112,7 +114,11 @@ func (n *node) connect(id string, lazy bool, topics ...string) *device {
 	d := &device{lazy: lazy, todo: make(chan broker.PacketID, 1000)}
 	sc := n.broker.NewScratch(nil)
 	var at broker.Connected
-	n.broker.Connect(sc, &broker.Connect{App: n.broker.App(app), ClientID: id, Link: d, Expiry: 3600, ReceiveMaximum: 20}, func(c broker.Connected) { at = c })
+	request := &broker.Connect{App: n.broker.App(app), ClientID: id, Link: d, Expiry: 3600, ReceiveMaximum: 20}
+	if n.transient {
+		request.Expiry = 0
+	}
+	n.broker.Connect(sc, request, func(c broker.Connected) { at = c })
 	synctest.Wait()
 	if at.Err != nil {
 		n.t.Fatalf("Connect(%s): got %v, want nil", id, at.Err)
