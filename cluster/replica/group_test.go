@@ -80,6 +80,23 @@ func TestWriteThatIsNotCommitted(t *testing.T) {
 	})
 }
 
+func TestLongReadEndsWithTenure(t *testing.T) {
+	withLeader(t, func(t *testing.T, _ *testCluster, first served) {
+		for _, id := range []string{"a", "b"} {
+			first.Store.SaveSession(broker.SessionKey{ClientID: id}, &broker.SessionRecord{Next: 1}, nil)
+		}
+		read := 0
+		err := first.Store.Sessions(func(broker.SessionKey, *broker.SessionRecord) {
+			read++
+			first.node.cut.Store(true)
+			<-first.ctx.Done()
+		})
+		if err == nil || read != 1 {
+			t.Errorf("got %d Sessions and %v, want one and an error", read, err)
+		}
+	})
+}
+
 func TestWriteThatIsCommittedAfterAll(t *testing.T) {
 	withLeader(t, func(t *testing.T, c *testCluster, first served) {
 		time.Sleep(DefaultTimeout)

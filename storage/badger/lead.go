@@ -31,7 +31,11 @@ type leading struct {
 
 // committed records what a batch has taken.
 func (l *leading) committed(b *batch, began time.Time) {
-	l.beat.observe(time.Since(began))
+	took := time.Since(began)
+	if len(b.ops) < 4 { // a few callers that each wait for their last write would only get slower
+		took = 0
+	}
+	l.beat.observe(took)
 	l.backlog = b.bytes >= copyBatch
 }
 
@@ -75,8 +79,12 @@ func (q *queue) countOn(from *queue) {
 	q.cancelled, q.refused = cancelled, refused
 }
 
-// err returns why the Store can neither read nor write any more, or nil.
-func (l *leading) err() error {
+// deposed returns why a leader's Store can neither read nor write any more, or nil.
+func (s *Store) deposed() error {
+	l := s.leads
+	if l == nil {
+		return nil
+	}
 	if err := l.copy.base.mayWrite(); err != nil {
 		l.log.End(err)
 	}

@@ -98,18 +98,18 @@ func (s *Store) read(o op, what string, get func(*snapshot) error, done func(err
 // reading returns the function that a reader runs for a read.
 func (s *Store) reading(what string, get func(*snapshot) error, done func(error)) func(*snapshot) {
 	return func(snap *snapshot) {
-		if s.leads != nil {
-			if err := s.leads.err(); err != nil {
-				done(err)
-				return
-			}
+		if err := s.deposed(); err != nil {
+			done(err)
+			return
 		}
 		s.counters.reads.Add(1)
 		err := s.opts.hooks.fault(what)
 		if err == nil {
 			err = guard(func() error { return get(snap) })
 		}
-		if err != nil {
+		if lost := s.deposed(); lost != nil {
+			err = lost
+		} else if err != nil {
 			err = fmt.Errorf("%s: %w", what, err)
 			s.failed(what, err)
 		}

@@ -12,6 +12,9 @@ func (s *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord))
 	return s.whole("sessions", func(txn *bdb.Txn) error {
 		for _, kind := range []byte{kindSession, kindLongSession} {
 			err := s.each(txn, []byte{kind}, func(key, value []byte, _ *bdb.Item) error {
+				if s.deposed() != nil {
+					return errStopped
+				}
 				if value[min(1, len(value)-1)]&recordWill != 0 {
 					value = append([]byte(nil), value...) // the Will points into the value
 				}
@@ -34,6 +37,9 @@ func (s *Store) RetainedMessages(f func(app string, m *broker.Message)) error {
 	return s.whole("retained messages", func(txn *bdb.Txn) error {
 		for _, kind := range []byte{kindRetained, kindLongRetained} {
 			err := s.each(txn, []byte{kind}, func(key, value []byte, _ *bdb.Item) error {
+				if s.deposed() != nil {
+					return errStopped
+				}
 				app, m, err := s.retained(key, append([]byte(nil), value...))
 				if err == nil {
 					f(app, m)

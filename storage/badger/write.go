@@ -81,7 +81,7 @@ const maxBuffer = 4 << 20
 // mayWrite returns the reason why nothing may be written, or nil.
 func (s *Store) mayWrite() error {
 	if s.leads != nil {
-		return s.leads.err()
+		return s.deposed()
 	}
 	if s.space.left() == reserve {
 		return errReserveUsed
