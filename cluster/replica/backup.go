@@ -14,15 +14,17 @@ import (
 // A backup has a connection to each shard's leader. Each step is a frame with the shard's number, and is
 // answered with an error text, which is empty if all is well:
 //
-//  1. Do you serve the shard?
+//  1. Do you serve the shard? The leader syncs first, so that a slow disk shows before others wait for it.
 //  2. Stop committing.
 //  3. Go on. This is sent when all shards stand still, so their states are those of one moment.
 //  4. Send that state. The stream comes before the answer.
 const backupService = "backup"
 
 // Backup writes all shards of the cluster to w, as they were at one moment, and the values that are shared.
-// Writes wait for two round trips meanwhile, and for Timeout at most. Each shard needs a leader among the
-// nodes. Backup blocks until it is done or ctx ends. With badger.ErrDamaged, the backup is usable but
+// Writes wait for two round trips meanwhile, and for Timeout at most in each of a few attempts. Each shard
+// needs a leader among the nodes.
+//
+// Backup blocks until it is done or ctx ends. With badger.ErrDamaged, the backup is usable but
 // lacks what a disk has lost.
 func (h *Host) Backup(ctx context.Context, w io.Writer, shards int, nodes []shard.Node, shared map[string][]byte) error {
 	for began := uptime(); ; {
@@ -133,7 +135,7 @@ func (m *member) sendBackup(ctx context.Context, c *conn) error {
 	defer context.AfterFunc(ctx, c.close)()
 	t := m.serving.Load()
 	confirm := func() error {
-		if t == nil || t.until.Load() == 0 || !t.holds() {
+		if t.until.Load() == 0 || !t.holds() {
 			return ErrNotLeader
 		}
 		return c.send(appendAnswer(c.frame(), note{}, nil, nil))
@@ -142,7 +144,10 @@ func (m *member) sendBackup(ctx context.Context, c *conn) error {
 		_, err := c.receive(maxAnswer)
 		return err
 	}
-	if err := steps(confirm, c.idle, next); err != nil {
+	if t == nil {
+		return ErrNotLeader
+	}
+	if err := steps(m.data.Sync, confirm, c.idle, next); err != nil {
 		return err
 	}
 	c.limit = m.cfg.Timeout

@@ -126,7 +126,7 @@ func TestElectionWithinLease(t *testing.T) {
 				candidate, voter := c.others(first.node)[0], c.others(first.node)[1]
 				time.Sleep(DefaultTimeout)
 				candidate.cut.Store(true) // only the voter knows how long the lease is
-				time.Sleep(DefaultTimeout * 9 / 10)
+				time.Sleep(DefaultTimeout * 7 / 10)
 				first.node.cut.Store(true)
 				candidate.cut.Store(false)
 				if restart {

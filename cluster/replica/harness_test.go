@@ -22,6 +22,7 @@ type testCluster struct {
 	t       *testing.T
 	nodes   []*testNode
 	timeout time.Duration
+	segment int64
 
 	mu        sync.Mutex
 	listeners map[string]*pipeListener // by node and service
@@ -49,7 +50,7 @@ type testNode struct {
 }
 
 func newCluster(t *testing.T, timeout time.Duration) *testCluster {
-	return &testCluster{t: t, timeout: timeout, listeners: make(map[string]*pipeListener), tenures: make(map[int][]served)}
+	return &testCluster{t: t, timeout: timeout, segment: testSegment, listeners: make(map[string]*pipeListener), tenures: make(map[int][]served)}
 }
 
 func (c *testCluster) form(nodes, shards int) *testCluster {
@@ -80,7 +81,7 @@ const (
 
 func (n *testNode) start() *testNode {
 	n.host = NewHost(Config{
-		Network: n, Timeout: n.c.timeout, CopyRate: testRate, segment: testSegment,
+		Network: n, Timeout: n.c.timeout, CopyRate: testRate, segment: n.c.segment,
 		Logger:  slog.New(slog.NewTextHandler(n.c.t.Output(), nil)).With("node", n.name),
 		Address: func(id string) string { return strings.Split(id, "/")[0] },
 		wall:    func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },

@@ -65,6 +65,9 @@ func (m *member) open() error {
 	if err := syncPath(m.group.dir); err != nil {
 		return err
 	}
+	if m.health().NoSpace { // before the first entry can arrive
+		m.troubles.Store(uint64(diskFull | noSpace))
+	}
 	return m.start(&m.machine, &m.checkpoints)
 }
 

@@ -26,7 +26,10 @@ var errReplaced = errors.New("a snapshot replaces this copy")
 // sendSnapshot streams the Copy as it is now, under the index of the last checkpoint. The receiver
 // applies the entries in between again, as it would after a crash.
 func (m *member) sendSnapshot(id raft.ServerID, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse) error {
-	present := func() bool { return m.leads(q.Term) && recent(m.peers.get(id, q.Term).asked, m.cfg.patience()) }
+	present := func() bool {
+		p := m.peers.get(id, q.Term)
+		return m.leads(q.Term) && recent(p.asked, m.cfg.patience()) && p.trouble&disabling == 0
+	}
 	if !present() {
 		return ErrBehind
 	}

@@ -10,7 +10,9 @@ import (
 
 // patientCluster runs in real time, with a time-out that a busy machine does not reach.
 func patientCluster(t *testing.T, nodes int) *testCluster {
-	c := newCluster(t, time.Minute).form(nodes, 1)
+	c := newCluster(t, time.Minute)
+	c.segment = segmentBytes
+	c.form(nodes, 1)
 	for _, n := range c.nodes { // they are new, and have promised nothing
 		ps := &n.groups[0].member.Load().peers
 		ps.mu.Lock()

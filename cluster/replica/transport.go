@@ -114,7 +114,7 @@ func (t *transport) awaitPeer(id raft.ServerID, term uint64) {
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
 	n, err := t.call(id, kindVote, q, a, 2*t.r.cfg.Timeout)
-	if err == nil && a.Granted {
+	if err == nil && a.Granted && !t.r.leads(q.Term) { // a late vote is not needed, and may include a promise to this node
 		t.r.peers.promise(n.promise)
 	}
 	return err
@@ -162,8 +162,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, q *r
 	return err
 }
 
-// streamPatience is how long a stream may stand still. The sender verifies its tables first, and the
-// receiver waits for its compactions.
+// streamPatience is how long the receiver of a stream waits. The sender verifies its tables first.
 const streamPatience = 5 * time.Minute
 
 // stream sends a snapshot at the Host's rate.
@@ -173,7 +172,7 @@ func (t *transport) stream(ctx context.Context, id raft.ServerID, q *raft.Instal
 		return err
 	}
 	defer c.close()
-	c.limit = streamPatience
+	c.limit = 4 * t.r.cfg.patience() // other snapshots wait for this one
 	if err := c.send(appendRequest(c.frame(), kindSnapshot, t.r.note(0), q)); err != nil {
 		return err
 	}
