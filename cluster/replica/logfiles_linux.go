@@ -8,7 +8,7 @@ import (
 // Sync leaves out the file's times, which would cost a second write.
 func (f *logFile) Sync() error {
 	for {
-		if err := syscall.Fdatasync(int(f.Fd())); err != syscall.EINTR { //nolint:errorlint // it is a bare Errno
+		if err := syscall.Fdatasync(int(f.Fd())); err != syscall.EINTR {
 			return os.NewSyscallError("fdatasync", err)
 		}
 	}
