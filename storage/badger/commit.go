@@ -126,7 +126,7 @@ func (s *Store) commit(b *batch) {
 		defer l.copy.mu.unlock()
 		l.copy.checkSpace(b.bytes)
 		s.q.setFull(s.Refuses())
-		defer l.committed(b, time.Now())
+		defer l.committed(s.q, b, time.Now())
 	} else {
 		s.checkSpace(b.bytes)
 	}

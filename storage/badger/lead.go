@@ -26,13 +26,17 @@ type leading struct {
 
 	// Owned by the committer.
 	beat    beat
-	backlog bool // the last batch was full
+	calls   uint64 // that the queue had got after the last batch
+	backlog bool   // the last batch was full
 }
 
 // committed records what a batch has taken.
-func (l *leading) committed(b *batch, began time.Time) {
+func (l *leading) committed(q *queue, b *batch, began time.Time) {
 	took := time.Since(began)
-	if len(b.ops) < 4 { // a few callers that each wait for their last write would only get slower
+	q.mu.Lock()
+	calls := q.tail - l.calls // cancelled ones included
+	q.mu.Unlock()
+	if l.calls += calls; calls < 4 { // a few callers that each wait for their last write would only get slower
 		took = 0
 	}
 	l.beat.observe(took)
