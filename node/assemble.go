@@ -70,6 +70,7 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	n.beside.Go(func() { n.admission.run(ctx, log) })
 	n.beside.Go(func() { n.load.run(ctx) })
 	n.beside.Go(func() { n.refusals.Run(ctx) })
+	n.beside.Go(func() { n.resetKeys(ctx) })
 	return n, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/cluster"
 	"github.com/holdfast-mqtt/holdfast/cluster/call"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
+	"github.com/holdfast-mqtt/holdfast/internal/datadir"
 )
 
 // openGateway lets the API and the webhooks of this node reach all shards.
@@ -76,6 +77,21 @@ func (m *member) awaitKey(ctx context.Context, c keyChange) bool {
 		case <-changed:
 		case <-ctx.Done():
 			return false
+		}
+	}
+}
+
+// resetKeys carries out 'holdfast apikey reset' in a cluster. It tries until the node reaches a majority, or ctx ends.
+func (n *Node) resetKeys(ctx context.Context) {
+	if n.member == nil || !datadir.TakeKeyReset(n.cfg.Settings.Data) {
+		return
+	}
+	removed := func(id string) { n.cfg.Log.Info("api_key_revoked", "id", id, "caller", "holdfast apikey reset") }
+	for apikey.ResetShared(ctx, n.member.cluster, removed) != nil {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return
 		}
 	}
 }

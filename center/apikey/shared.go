@@ -60,3 +60,17 @@ func (k *Keys) writeShared(key string, value []byte) error {
 	}
 	return k.shared.Put(context.Background(), key, value)
 }
+
+// ResetShared is like Reset for a cluster that runs. It calls removed with the ID of each key.
+func ResetShared(ctx context.Context, values sharedValues, removed func(id string)) error {
+	if err := values.Delete(ctx, storePrefix); err != nil { // there is no such key, but afterwards this node is up to date
+		return err
+	}
+	for key := range values.List(storePrefix) {
+		if err := values.Delete(ctx, key); err != nil {
+			return err
+		}
+		removed(key[len(storePrefix):])
+	}
+	return nil
+}

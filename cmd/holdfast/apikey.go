@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"strings"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/center"
 	"github.com/holdfast-mqtt/holdfast/center/apikey"
+	"github.com/holdfast-mqtt/holdfast/cluster"
+	"github.com/holdfast-mqtt/holdfast/internal/datadir"
 	"github.com/holdfast-mqtt/holdfast/node/config"
 	"github.com/holdfast-mqtt/holdfast/storage/badger"
 )
@@ -119,19 +122,27 @@ func runAPIKeyReset(ctx context.Context, args []string, stdio Stdio) int {
 	if err != nil {
 		return configError(stdio, fs.Name(), err)
 	}
-	d, err := openStopped(ctx, c, newLogger(stdio.Err, "error", "text"))
+	report, err := resetAPIKeys(ctx, c, newLogger(stdio.Err, "error", "text"))
 	if errors.Is(err, badger.ErrInUse) {
 		err = fmt.Errorf("data directory %s is %w: stop the node first", c.Data, badger.ErrInUse)
 	}
 	if err != nil {
 		return failure(stdio, fs.Name(), err)
 	}
-	n, err := apikey.Reset(d.Store)
-	if err := errors.Join(err, d.Close()); err != nil {
-		return failure(stdio, fs.Name(), err)
-	}
-	fmt.Fprintf(stdio.Out, "keys removed: %d\n", n)
+	fmt.Fprintln(stdio.Out, report)
 	return exitOK
+}
+
+func resetAPIKeys(ctx context.Context, c *config.Config, log *slog.Logger) (report string, err error) {
+	if cluster.HasDirectory(c.Data) {
+		return "start the node: it will remove all keys of its cluster", datadir.OrderKeyReset(c, log)
+	}
+	d, err := openStopped(ctx, c, log)
+	if err != nil {
+		return "", err
+	}
+	n, err := apikey.Reset(d.Store)
+	return fmt.Sprint("keys removed: ", n), errors.Join(err, d.Close())
 }
 
 // callAPI parses a command line with the given number of arguments besides flags, calls f with the

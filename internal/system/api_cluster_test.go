@@ -232,6 +232,10 @@ func TestClusterPushesOutliveALeader(t *testing.T) {
 	echo.waitForLine(t, "presence/echo")
 	u.want(`POST /v1/push?wait=30s {"to":{"device":"echo"},"payload":"x"}`, "acknowledged")
 	u.await("GET /v1/webhooks", `"taken":2,`)
+	for _, page := range []string{"clients?client_id=d199", "client?app=default&id=d199", "message?id=" + later} {
+		u.want("GET /console/"+page, `>(Client )?d199<`)
+	}
+	u.want("GET /console/trace?id=d199", `content="2"`)
 }
 
 func TestClusterGoesOnWithTheDataOfOneNode(t *testing.T) {
@@ -271,4 +275,10 @@ func TestClusterGoesOnWithTheDataOfOneNode(t *testing.T) {
 	u.await("GET /v1/messages/"+later, `"devices":40,.*(\{"device"[^{]*){40}`)
 	u.wantEach(devices, 3)
 	u.want("GET /v1/clients/echo/messages?wait=30s", "pizza")
+
+	n, u.key = u.nodes[0], "lost"
+	n.kill(t)
+	n.mustRun(t, "apikey", "reset", "--data", restored)
+	u.nodes[0] = startNode(t, n.cmd.Args[slices.Index(n.cmd.Args, "--node"):]...)
+	u.await("GET /v1/keys", `^\[\]`)
 }
