@@ -40,7 +40,7 @@ type Request struct {
 	App, ClientID string // not empty
 	// After acknowledges the messages up to this number. 0 acknowledges none.
 	After broker.Seq
-	// Limit is the largest number of messages in the answer; at least 1.
+	// Limit is the largest number of messages in the answer. With 0, Fetch waits for none.
 	Limit int
 	// Wait is how long to wait if there is no message. 0 means not at all.
 	Wait time.Duration

@@ -69,6 +69,7 @@ func (s *sender) request() *pull.Request {
 // open makes the Session, and brings its subscriptions up to date.
 func (s *sender) open(ctx context.Context) error {
 	q := s.request()
+	q.Limit = 0 // or it would wait for retained messages, which a shard cannot read before it serves
 	has, err := s.broker.SubscriptionsOf(ctx, broker.SessionKey{App: q.App, ClientID: q.ClientID})
 	if err != nil {
 		return fmt.Errorf("read the subscriptions: %w", err)
