@@ -37,8 +37,9 @@ type Client struct {
 	closing func() error
 
 	// owned by run
-	spoke5 bool // a server has accepted MQTT 5
-	unsure bool // a CONNECT got no answer, and may have begun a Session without subscriptions
+	spoke5     bool // a server has accepted MQTT 5
+	ownSession bool // the Session has begun after Start
+	unsure     bool // a CONNECT got no answer, and may have begun a Session without subscriptions
 
 	mu        sync.Mutex
 	changed   chan struct{} // closed when conn, a wish or the outbox changes; nil while nobody waits

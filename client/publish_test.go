@@ -105,6 +105,39 @@ func TestDurableQueue(t *testing.T) {
 	})
 }
 
+// Some servers pass a message on only at PUBREL, so it is lost with their Session.
+func TestReleasedMessageAndNewSession(t *testing.T) {
+	play(t, func(s *stage) {
+		s.publish(s.start(), 2, "a")
+		p := s.accept()
+		p.ack(packet.TypePubRec, p.wantPublish("a").PacketID, 0)
+		p.want(packet.TypePubRel)
+		p.Reset()
+		s.accept().wantPublish("a")
+	})
+}
+
+// The Session may hold a Packet Identifier of an earlier run, and would take a new message for a repetition.
+func TestQoS2AfterRestartWithoutDir(t *testing.T) {
+	play(t, func(s *stage) {
+		c := s.start()
+		s.publish(c, 2, "a")
+		var p *peer
+		var rel packet.Ack
+		for answered := range 2 {
+			p = s.resume()
+			rel, _ = packet.DecodeAck(p.want(packet.TypePubRel), packet.V5)
+			p.wantNothing()
+			if answered == 1 {
+				p.ack(packet.TypePubComp, rel.PacketID, packet.PacketIdentifierNotFound)
+				equal(s.T, "PUBLISH", p.wantPublish("a").PacketID, rel.PacketID)
+			}
+			p.Reset()
+		}
+		s.resume().wantPublish("a") // another PUBREL would let it arrive twice
+	})
+}
+
 func TestInvalidCalls(t *testing.T) {
 	play(t, func(s *stage) {
 		s.cfg.MaxPacketSize = 100_000

@@ -39,6 +39,9 @@ func newSender(c *Client, link *conn.Conn) *sender {
 
 // run sends until the connection or ctx ends.
 func (s *sender) run(ctx context.Context) {
+	if !s.link.SessionPresent() {
+		s.beginSession()
+	}
 	for s.fill(ctx) == nil {
 		select {
 		case a := <-s.answers:
@@ -83,6 +86,11 @@ func (s *sender) send(ctx context.Context, e *outbox.Entry) error {
 	if err := s.link.Allows(&e.PublishOut); err != nil {
 		s.giveBack(e, err)
 		return nil
+	}
+	if s.mayCollide(e) {
+		if err := s.clearIDs(ctx, e); err != nil {
+			return err
+		}
 	}
 	if err := s.link.Send(ctx, &e.PublishOut, s.answers); err != nil {
 		return err

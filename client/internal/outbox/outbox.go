@@ -34,6 +34,7 @@ type Entry struct {
 	Number            uint64 // grows from message to message, from 1
 	Released          bool   // QoS 2: only PUBREL is left to send
 	Strikes           int    // for the sender; not stored
+	Cleared           bool   // likewise: the server is known not to hold the Packet Identifier from before
 
 	encoded []byte
 }
@@ -138,6 +139,12 @@ func (o *Outbox) Size() (entries int, last uint64) {
 // all the same, but a restart would publish it again.
 func (o *Outbox) Release(e *Entry) error {
 	e.Released = true
+	return o.store(e)
+}
+
+// Rewind undoes Release, and blocks until that is on disk.
+func (o *Outbox) Rewind(e *Entry) error {
+	e.Released = false
 	return o.store(e)
 }
 
