@@ -72,6 +72,28 @@ func linkConfig(b config.Bridge) (c mqttlink.Config, err error) {
 // bridgeStartTimeout is how long the start of bridges waits for the Store.
 const bridgeStartTimeout = 30 * time.Second
 
+// reserveMissing looks for bridges that have run on settings.Store and that this node's settings lack. It
+// keeps their Sessions reserved, so that no message is lost before they are back.
+func (all *bridges) reserveMissing(settings *broker.Config) error {
+	values, ok := settings.Store.(broker.ValueStore)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), bridgeStartTimeout)
+	defer cancel()
+	missing, err := mqttlink.Missing(ctx, values, all.configs)
+	if len(missing) == 0 {
+		return err
+	}
+	reserved := make(map[broker.SessionKey]broker.Reservation) // other Brokers use the old map
+	maps.Copy(reserved, settings.Reserved)
+	for _, c := range missing {
+		reserved[c.Session()] = c.Reservation()
+	}
+	settings.Reserved = reserved
+	return nil
+}
+
 // start starts the bridges whose Sessions are at home in b, and retires the missing ones.
 // Close the links before b.
 func (all *bridges) start(ctx context.Context, b *broker.Broker, store broker.Store) (links, error) {

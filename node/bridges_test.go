@@ -68,7 +68,7 @@ func TestBridgeKeepsItsMessagesWhileTheSettingsLackIt(t *testing.T) {
 	dir := t.TempDir()
 	start := func(bridges config.Bridges) running {
 		s := config.Default()
-		s.Data, s.API, s.Bridges = dir, "off", bridges
+		s.Data, s.API, s.Bridges, s.Broker.MaxQueuedMessages = dir, "off", bridges, 2
 		return embed(t, Config{Settings: s}, "mqtt://127.0.0.1:0")
 	}
 	for run, bridges := range []config.Bridges{to(strings.Replace(cloud.Addresses()[0], "mqtt", "ws", 1)), nil} { // cloud has no WebSocket

@@ -39,6 +39,9 @@ type home struct {
 // an error, the caller must call stopLogins, end the connections, and call close.
 func (n *Node) openHome(settings broker.Config, shard int) (*home, error) {
 	c, log := n.cfg.Settings, settings.Logger
+	if err := n.bridges.reserveMissing(&settings); err != nil {
+		return nil, err
+	}
 	h := &home{log: log, store: settings.Store}
 	h.push = newPush(&settings, c, shard, log)
 	if h.presence = newPresence(&settings, c.Broker.Presence, log); h.presence != nil {
