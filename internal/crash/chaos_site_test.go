@@ -105,7 +105,7 @@ func (s *site) start(h *host) {
 		"--node", h.name, "--cluster", h.ip+":7946", "--join", strings.Join(s.addresses("7946"), ","), "--cluster-certs", "holdfast-certs/"+h.name)
 	// Mailboxes must not overflow while their clients are away.
 	cmd.Env = append(os.Environ(), "HOLDFAST_BROKER_MAX_QUEUED_MESSAGES=1000000", "HOLDFAST_BROKER_MAX_QUEUED_BYTES=1GiB",
-		"HOLDFAST_PUSH_GROUP_TOPICS=true", "CHAOS_CLOCK="+h.name+".clock")
+		"HOLDFAST_STORAGE_LOG_MESSAGES=100000", "HOLDFAST_PUSH_GROUP_TOPICS=true", "CHAOS_CLOCK="+h.name+".clock")
 	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = s.dir, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"sync"
 	"testing"
@@ -29,6 +30,7 @@ func TestChaos(t *testing.T) {
 	}
 	s.awaitHealth()
 	chaosLoad(r, s.addresses("1883"))
+	bindGroup(s, r)
 	r.live(t.Context())
 	p := &prober{ledger: r.ledger, addresses: s.addresses("1883")}
 	stopProbes := p.start(t.Context())
@@ -54,16 +56,22 @@ func TestChaos(t *testing.T) {
 }
 
 func chaosTopics() []topic {
-	all := topics()
+	all := append(topics(), topic{name: "group/chaos", qos: 1, weight: 1, inbox: -1}, topic{name: "broadcast/default", qos: 2, weight: 1, inbox: -1})
 	for i := range 6 {
 		all = append(all, topic{name: fmt.Sprint("kept/", i), qos: packet.QoS(1 + i%2), retain: true, inbox: -1})
 	}
 	return all
 }
 
-// chaosLoad is the mixed load at a pace that can last, and one client that publishes retained messages.
+// chaosLoad is the mixed load at a pace that can last, with clients for broadcasts and retained messages.
 func chaosLoad(r *run, addresses []string) {
 	mixedLoad(r)
+	for _, away := range []time.Duration{time.Second, time.Minute} { // the second Session goes to sleep
+		r.add(&client{
+			wishes: []wish{{filter: "broadcast/default", qos: 2}},
+			temper: temper{stay: span{300 * ms, 2 * time.Second}, away: span{0, away}, leaves: []leave{leaveReset}},
+		})
+	}
 	keeper := r.add(&client{version: packet.V5, temper: temper{burst: 2, window: 8}, wishes: []wish{{filter: "kept/own", qos: 1}}})
 	for i, t := range r.ledger.topics {
 		if t.retain {
@@ -73,6 +81,16 @@ func chaosLoad(r *run, addresses []string) {
 	for _, c := range r.clients {
 		c.addresses, c.temper.pause = addresses, span{5 * ms, 80 * ms}
 		c.temper.stay.most *= 4 // so that connections also live to see a fault
+	}
+}
+
+// bindGroup makes some clients the devices of a group, each through another node.
+func bindGroup(s *site, r *run) {
+	for i, c := range []int{firstReceiver, firstReceiver + 1, firstReceiver + 4, firstReceiver + 5, newcomer} {
+		if err := s.hosts[i%len(s.hosts)].call(http.MethodPut, "/v1/groups/chaos/devices/"+clientID(c), new(any)); err != nil {
+			s.t.Fatal(err)
+		}
+		r.ledger.subscribed(c, "group/chaos", 1)
 	}
 }
 

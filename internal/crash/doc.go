@@ -35,6 +35,16 @@
 // for a connected device whose turn was not over. A webhook's product must have got every acknowledged
 // message, in order, and a repetition under the same number.
 //
+// # Chaos
+//
+// TestChaos runs the clients on a cluster while its processes, network, disks and clocks fail. It prints its
+// seed and a timeline. The seed gives the same faults in the same order; how they meet the messages is up to
+// the machine. In a cluster, QoS 1 may return after a change of leader, and a message that was refused or sent
+// again may be overtaken. There are two more rules:
+//
+//	single    a connection answers nothing that it is asked after a newer one of its Client Identifier has a CONNACK
+//	retained  a new subscription gets no older message than the last retained one that was acknowledged before
+//
 // # Files cut short
 //
 // After a kill, TestCutFile cuts some bytes off the end of the newest log file in the data

@@ -22,6 +22,14 @@ type topic struct {
 	retain bool
 }
 
+// arrivesAs returns the Topic Name under which a client gets the messages.
+func (t *topic) arrivesAs(clientID string) string {
+	if strings.HasPrefix(t.name, "group/") {
+		return "inbox/" + clientID
+	}
+	return t.name
+}
+
 // key identifies a message by its publisher, the index of its topic, and its number there, from 0.
 type key struct {
 	publisher uint16

@@ -46,7 +46,7 @@ func (v *visit) publishFromServer(f packet.Frame) error {
 	if err != nil {
 		return fmt.Errorf("PUBLISH %d on %q with %d bytes: %w", p.PacketID, p.Topic, len(p.Payload), err)
 	}
-	if int(k.topic) >= len(c.ledger.topics) || c.ledger.topics[k.topic].name != string(p.Topic) {
+	if int(k.topic) >= len(c.ledger.topics) || c.ledger.topics[k.topic].arrivesAs(c.id) != string(p.Topic) {
 		return fmt.Errorf("%s came on topic %q", k, p.Topic)
 	}
 	if p.QoS == packet.AtMostOnce {
