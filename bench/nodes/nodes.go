@@ -1,7 +1,7 @@
 // Package nodes measures a cluster of three processes on this machine, with default settings.
 //
-//	transient  50 pairs, QoS 1. All connect to one node, so two thirds are passed on to their homes
-//	durable    the same to persistent Sessions that acknowledge late, so that each message is replicated
+//	transient  pairs with QoS 1. All connect to one node, so two thirds are passed on to their homes
+//	durable    the same to persistent Sessions that acknowledge after 200 ms, so that each message is replicated
 //	failover   a device in each shard gets messages while nodes are killed in turn
 //
 // Both rates are also measured on a single node, for comparison.
@@ -22,12 +22,13 @@ type Options struct {
 	Holdfast     string        // the program
 	HoldfastArgs []string      // additional arguments for its serve command
 	Duration     time.Duration // of each rate; 0 leaves them out
+	Pairs        int           // of a publisher and a subscriber, with 32 messages under way each
 	Kills        int           // 0 leaves the failover out
 	Sessions     int           // stored before the first kill, with a subscription each
 }
 
 // Defaults returns the options of a full measurement, without Holdfast.
-func Defaults() Options { return Options{Duration: 10 * time.Second, Kills: 6} }
+func Defaults() Options { return Options{Duration: 10 * time.Second, Pairs: 64, Kills: 6} }
 
 // Validate returns an error if there is nothing to measure, or a number is negative.
 func (o *Options) Validate() error {
@@ -117,7 +118,8 @@ func (o *Options) loads() []namedLoad {
 		return nil
 	}
 	transient, durable := bench.Defaults(bench.P2P), bench.Defaults(bench.Durable)
-	transient.Duration, durable.Duration, durable.HoldAcks = o.Duration, o.Duration, 20*time.Millisecond
+	transient.Duration, durable.Duration, durable.HoldAcks = o.Duration, o.Duration, 200*time.Millisecond
+	transient.Pairs, durable.Pairs = o.Pairs, o.Pairs
 	return []namedLoad{{"transient", transient}, {"durable", durable}}
 }
 

@@ -22,6 +22,7 @@ func runBenchCluster(ctx context.Context, args []string, stdio Stdio) int {
 	fs := newFlagSet(stdio, name, name+" [flags]", benchClusterNotes)
 	o := nodes.Defaults()
 	fs.DurationVar(&o.Duration, "duration", o.Duration, "how long each rate is measured; 0 leaves them out")
+	fs.IntVar(&o.Pairs, "pairs", o.Pairs, "publishers, each with a subscriber")
 	fs.IntVar(&o.Kills, "kills", o.Kills, "how often a node is killed")
 	fs.IntVar(&o.Sessions, "sessions", o.Sessions, "how many Sessions are stored before that")
 	fs.StringVar(&o.Holdfast, "holdfast", "", "the `program` to measure (default this one)")
