@@ -2,7 +2,7 @@
 // While a node leads a shard, the package gives it a shard.Tenure.
 //
 // A [Host] has what the groups of a node share. A [Raft] is hashicorp/raft with a log and a transport.
-// A [Group] adds the shard's data and its Tenures. docs/adr/0020-replication.md gives the reasons.
+// A [Group] adds the shard's data and its Tenures. docs/adr/0011-replication.md gives the reasons.
 //
 // The directory of a shard contains:
 //
