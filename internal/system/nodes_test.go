@@ -51,7 +51,10 @@ func TestLifeOfACluster(t *testing.T) {
 	expect(n4, 0, `"health":"healthy"`, healthy+" --format json")
 	expect(n4, 0, "n4 ", "nodes --api $API remove n2 --wait 1m")
 	select {
-	case <-n2.exit:
+	case err := <-n2.exit:
+		if err == nil {
+			t.Error("n2 has ended with code 0 after its removal, want 1")
+		}
 	case <-time.After(deadline):
 		t.Fatal("n2 runs on after its removal")
 	}
