@@ -137,7 +137,7 @@ func (u *apiUser) play(script []string) (responses []string) {
 }
 
 func TestClusterAnswersLikeOneNode(t *testing.T) {
-	text, err := os.ReadFile("testdata/api_requests.txt")
+	text, err := os.ReadFile("testdata/api_requests.http")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func TestClientLibrariesInCluster(t *testing.T) {
 	for _, n := range all {
 		must(t, binary(t), "nodes", "--api", n.api, "--wait", "1m")
 	}
-	testLibraries(t, func() string { return all[rand.IntN(len(all))].port })
+	testLibraries(t, all...)
 }
 
 func TestBenchCluster(t *testing.T) {

@@ -4,6 +4,7 @@ package system
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,12 +43,11 @@ var libraries = []struct {
 // This tests programs that use the client libraries of devices and services, in every version of
 // MQTT. Each scenario has two clients with the same library.
 func TestClientLibraries(t *testing.T) {
-	n := startNode(t)
-	testLibraries(t, func() string { return n.port })
+	testLibraries(t, startNode(t))
 }
 
-// testLibraries runs the scenarios. port says where the next program connects.
-func testLibraries(t *testing.T, port func() string) {
+// testLibraries runs the scenarios. Each program connects to any of the nodes.
+func testLibraries(t *testing.T, nodes ...*node) {
 	for _, lib := range libraries {
 		t.Run(lib.name, func(t *testing.T) {
 			t.Parallel() // the programs mostly wait: for answers, or for their own threads as libpaho-mqtt does
@@ -55,8 +55,8 @@ func testLibraries(t *testing.T, port func() string) {
 			for level, version := range versions {
 				t.Run(version, func(t *testing.T) {
 					t.Parallel()
-					p := newPair(fmt.Sprint(lib.short, level), func() *program {
-						return startProgram(t, command, env, port(), level)
+					p := newPair(fmt.Sprint(lib.short, level), nodes[0], func() *program {
+						return startProgram(t, command, env, nodes[rand.IntN(len(nodes))].port, level)
 					})
 					if level == 3 {
 						p.present = "0"

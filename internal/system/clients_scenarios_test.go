@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // pair is two programs that use the same client library and version of MQTT. They have their own
@@ -13,14 +14,15 @@ import (
 type pair struct {
 	name    string // start of their Topic Names and Client Identifiers; at most 20 bytes (MQTT 3.1 allows 23)
 	present string // Session Present for a resumed Session: 0 in MQTT 3.1, which has no such flag
+	node    *node  // its API says who is connected
 	start   func() *program
 	a, b    *program // disconnected between scenarios
 }
 
 // newPair starts both programs. The programs from start must live until all scenarios have
 // finished.
-func newPair(name string, start func() *program) *pair {
-	return &pair{name: name, present: "1", start: start, a: start(), b: start()}
+func newPair(name string, n *node, start func() *program) *pair {
+	return &pair{name: name, node: n, present: "1", start: start, a: start(), b: start()}
 }
 
 // scenarios lists what is tested with every client library, in this order. A scenario that ends a
@@ -47,6 +49,17 @@ func (p *pair) disconnect(t *testing.T) {
 	t.Helper()
 	p.a.do(t, "disconnect", "disconnected")
 	p.b.do(t, "disconnect", "disconnected")
+}
+
+// awaitGone waits until the server has ended the connection of a client.
+func (p *pair) awaitGone(t *testing.T, id string) {
+	t.Helper()
+	for end, tick := time.Now().Add(deadline), time.Tick(10*time.Millisecond); (<-tick).Before(end); {
+		if strings.Contains(p.node.answer(t, "/v1/clients?state=connected&client_id="+id), `"clients":[]`) {
+			return
+		}
+	}
+	t.Fatalf("%s is still connected", id)
 }
 
 // qos: a message with each QoS must pass through a subscription with each QoS. It must arrive once,
@@ -94,8 +107,7 @@ func (p *pair) will(t *testing.T) {
 	p.b.do(t, "subscribe "+topic+" 1", "subscribed 1")
 	p.a.do(t, connect, "connected 0")
 	p.a.do(t, "disconnect", "disconnected")
-	// The next connection of a has the same Client Identifier, so it is served after the
-	// DISCONNECT.
+	p.awaitGone(t, p.name+"-a") // or the next connection may take over before the DISCONNECT is read
 	p.a.do(t, connect, "connected 0")
 	p.b.do(t, "publish "+topic+" 1 0 alive", "published")
 	p.b.expect(t, topic+" 1 0 alive")
