@@ -33,7 +33,7 @@
 // has connected.
 //
 //	 1 ping   →  time, the shards that the node leads (a bit each)
-//	 2 pong   ←  nothing
+//	 2 pong   ←  nothing; twice a second
 //	 3 lease  ←  shard, time of the ping
 //	 4 begin  ←  shard, term, number of the last change; all its routes follow as changes with number 0
 //	 5 change ←  shard, number, weight (0 removes), Topic Filter, then App, or the hash if the filter is ""

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
+	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
@@ -41,6 +43,9 @@ func (r *Router) accept(ctx context.Context, ln net.Listener, service string) {
 func (r *Router) downlink(ctx context.Context, c net.Conn, peer, service string) {
 	w := newWire(c)
 	defer context.AfterFunc(ctx, func() { _ = w.fail(net.ErrClosed) })()
+	var beats sync.WaitGroup
+	defer beats.Wait()
+	beats.Go(func() { beat(w) })
 	take := (&receiver{router: r, via: w}).take
 	if service == serviceRoutes {
 		defer r.watch(w)()
@@ -48,6 +53,18 @@ func (r *Router) downlink(ctx context.Context, c net.Conn, peer, service string)
 	}
 	if err := w.run(take, nil); errors.Is(err, errMalformed) {
 		r.cfg.Log.Warn("route_link_lost", "node", peer, "error", err)
+	}
+}
+
+// beat tells the peer that this node lives, even while its pings wait behind a message, until w ends.
+func beat(w *wire) {
+	for every := time.Tick(silence / 8); ; {
+		select {
+		case <-every:
+			put(w, framePong)
+		case <-w.ended:
+			return
+		}
 	}
 }
 
@@ -75,7 +92,6 @@ func (r *Router) hear(w sink, kind byte, f *fields) error {
 	switch kind {
 	case framePing:
 		asked, leads := f.number(), shard.Set(f.number())&all
-		put(w, framePong)
 		for p := range r.eachPort {
 			if f.err == nil && p.tenure.Holds() {
 				p.account(func(l *ledger) { l.ping(w, asked, leads, r.now()) })
@@ -100,8 +116,6 @@ type receiver struct {
 func (rc *receiver) take(kind byte, f *fields) error {
 	r, shards := rc.router, rc.router.cfg.Shards
 	switch kind {
-	case framePing:
-		put(rc.via, framePong)
 	case frameParcel:
 		got := &rc.parcel
 		for range f.parcel(got, shards) {

@@ -246,3 +246,19 @@ func TestLyingPeerHarmsOnlyItself(t *testing.T) {
 		s.has("x")
 	})
 }
+
+// slowTap takes as long over each message as a fan-out to very many Sessions may.
+type slowTap struct{}
+
+func (slowTap) Passes(*broker.App, *broker.Message) { <-time.After(3 * silence) }
+
+func TestLongFanOutKeepsTheLink(t *testing.T) {
+	inWorld(t, func(w *world) {
+		s := w.connect(1, "s").subscribe("t")
+		w.homes[1].broker.Tap("t", slowTap{})
+		o := w.connect(0, "p").publish("t", "x")
+		pass(10 * silence)
+		o.is(w.t, broker.Accepted)
+		s.has("x")
+	})
+}

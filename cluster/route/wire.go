@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// silence is how long a peer may neither send nor read before its connection counts as lost.
+	// silence is how long a peer may send nothing before its connection counts as lost.
 	silence = 4 * time.Second
+	// deafness is how long it may read nothing. One message to a million Sessions keeps it busy for seconds.
+	deafness = time.Minute
 	// bufferSize is how many bytes are read or written at a time, and kept for that.
 	bufferSize = 256 << 10
 	// maxUnwritten is the number of waiting bytes at which a connection is closed. The bounds of the outboxes
@@ -105,7 +107,7 @@ func (w *wire) write() error {
 		b, w.out, w.writing = w.out, b[:0], len(w.out)
 		w.mu.Unlock()
 		for piece := range slices.Chunk(b, bufferSize) {
-			_ = w.conn.SetWriteDeadline(time.Now().Add(silence))
+			_ = w.conn.SetWriteDeadline(time.Now().Add(deafness))
 			if _, err := w.conn.Write(piece); err != nil {
 				return err
 			}
