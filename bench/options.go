@@ -96,6 +96,8 @@ type Options struct {
 	Wake bool
 	// KeepSessions leaves the Sessions of Sleepers in the broker.
 	KeepSessions bool
+	// Unaddressed gives each of the Sleepers a topic of its own, so that the messages reach none of them.
+	Unaddressed bool
 	// DataDir is the broker's data directory. Sleepers measures its growth. "" means none.
 	DataDir string
 

@@ -85,6 +85,9 @@ func (f *fleet) sleepers(change func(*client)) []*client {
 	for i := range out {
 		c := f.client(i, strconv.Itoa(i))
 		c.filter, c.brief = topic, true
+		if f.opts.Unaddressed {
+			c.filter = f.topic(strconv.Itoa(i))
+		}
 		change(c)
 		out[i] = c
 	}

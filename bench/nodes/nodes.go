@@ -84,16 +84,19 @@ func Run(ctx context.Context, o Options, progress func(step string, p bench.Prog
 	}
 	r := &Report{Machine: bench.ThisMachine(), Sessions: o.Sessions}
 	for _, l := range o.loads() {
-		single, err := load(l.name+", single node", s.single, l.Options)
-		cluster, err2 := load(l.name, s.nodes[0], l.Options)
+		cluster, err := load(l.name, s.nodes[0], l.Options) // first: the single node's disk is busy for long after its run
+		single, err2 := load(l.name+", single node", s.single, l.Options)
 		if err := errors.Join(err, err2); err != nil {
 			return nil, err
 		}
 		r.Rates = append(r.Rates, Rate{l.name, single, cluster})
 	}
+	if err := s.single.kill(); err != nil {
+		return nil, err
+	}
 	if o.Sessions > 0 {
 		b := bench.Defaults(bench.Sleepers)
-		b.Clients, b.KeepSessions, b.Wake = o.Sessions, true, false
+		b.Clients, b.KeepSessions, b.Wake, b.Unaddressed = o.Sessions, true, false, true
 		if _, err := load("store Sessions", s.nodes[0], b); err != nil {
 			return nil, err
 		}
