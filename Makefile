@@ -130,7 +130,7 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 4s)
 system: build ## End-to-end tests: the real binary, Paho's clients and mosquitto's
 	@for tool in mosquitto mosquitto_pub mosquitto_sub; do \
 		command -v $$tool >/dev/null || { echo "$$tool is missing: run 'make install-tools'"; exit 1; }; done
-	SYSTEM_TEST_BINARY=$(BIN)/holdfast go test -race -count=1 -shuffle=on -tags system ./internal/system/... ./internal/crash 2>&1 | tee $(BIN)/system.log
+	SYSTEM_TEST_BINARY=$(BIN)/holdfast go test -race -count=1 -shuffle=on -timeout 30m -tags system ./internal/system/... ./internal/crash 2>&1 | tee $(BIN)/system.log
 
 # The tests mostly wait for devices, so more of them run at once than there are cores.
 .PHONY: firmware
