@@ -122,8 +122,8 @@ func (n *Node) Run(ctx context.Context) error {
 	case err = <-n.member.failed():
 	}
 	log := n.cfg.Log
-	log.Info("draining", "timeout", drainTimeout)
 	n.api.drain()
+	log.Info("draining", "timeout", drainTimeout)
 	// ctx has ended, so draining needs a context of its own.
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()

@@ -22,21 +22,22 @@ import (
 // limit is the longest wait on a real socket. It turns a hang into a failure and measures nothing.
 const limit = 20 * time.Second
 
-// slowStore is a Store that can be made slow. It then confirms saved Sessions only when hold is
-// closed, and a node that uses it cannot end before that.
+// slowStore is a Store that can be made slow. SaveSession then blocks until hold is closed, and a node
+// that has a Session to save cannot end before that. Holding back the Commit would not do: a node
+// leaves it to the Store's Close to wait for the last writes.
 type slowStore struct {
 	*memory.Store
 	slow atomic.Bool
 	hold chan struct{}
+	held buffer // the Client Identifiers whose records have had to wait
 }
 
 func (s *slowStore) SaveSession(key broker.SessionKey, r *broker.SessionRecord, c broker.Commit) {
-	if c == nil || !s.slow.Load() {
-		s.Store.SaveSession(key, r, c)
-		return
+	if s.slow.Load() {
+		_, _ = io.WriteString(&s.held, key.ClientID)
+		<-s.hold
 	}
-	s.Store.SaveSession(key, r, nil)
-	go func() { <-s.hold; c.Committed(nil) }()
+	s.Store.SaveSession(key, r, c)
 }
 
 // served is a running serve command with a slowStore.
@@ -109,6 +110,10 @@ func TestServeLifecycle(t *testing.T) {
 	s.store.slow.Store(true)
 	s.cancel()
 	s.errs.waitFor(t, "msg=draining")
+	s.store.held.waitFor(t, "phone")
+	if code, body := get(t, api+"/readyz"); code != 503 {
+		t.Errorf("/readyz while draining: got %d %q, want 503", code, body)
+	}
 	if code, body := get(t, api+"/healthz"); code != 200 {
 		t.Errorf("/healthz while draining: got %d %q, want 200", code, body)
 	}
