@@ -125,13 +125,22 @@ func (c *Conn) Release(ctx context.Context, id packet.PacketID, answers chan<- A
 
 // Publish sends p with a Packet Identifier of its own choice, and blocks until the exchange is
 // complete. It must not be mixed with Send. A refusal is a [*wire.RefusedError].
+//
+// If ctx ends first, the exchange is left unfinished. It counts for the Receive Maximum as long as the
+// connection lasts, so the caller should close that.
 func (c *Conn) Publish(ctx context.Context, p packet.PublishOut) (err error) {
 	select {
 	case c.window <- struct{}{}:
-		defer func() { <-c.window }()
+	case <-c.Done():
+		return c.Err()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	defer func() {
+		if err == nil || ctx.Err() == nil {
+			<-c.window
+		}
+	}()
 	if p.PacketID, err = c.newID(); err != nil {
 		return err
 	}
