@@ -34,7 +34,7 @@ func Write(path string, data []byte) error {
 func MakeDir(path string) error {
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) || parent == path {
-		return err
+		return os.MkdirAll(path, 0o700) // it fails unless path is a directory
 	}
 	if err := MakeDir(parent); err != nil {
 		return err
