@@ -138,6 +138,15 @@ func TestQoS2AfterRestartWithoutDir(t *testing.T) {
 	})
 }
 
+// A Dir that was wiped does not know the Packet Identifiers of the Session either.
+func TestQoS2WithNewDir(t *testing.T) {
+	play(t, func(s *stage) {
+		s.cfg.Dir = s.TempDir()
+		s.publish(s.start(), 2, "a")
+		s.resume().want(packet.TypePubRel)
+	})
+}
+
 func TestInvalidCalls(t *testing.T) {
 	play(t, func(s *stage) {
 		s.cfg.MaxPacketSize = 100_000

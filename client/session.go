@@ -23,9 +23,9 @@ func (s *sender) beginSession() {
 }
 
 // mayCollide reports whether the Session may hold e's Packet Identifier from an earlier run. The server
-// would then acknowledge e and drop it as a repetition. A Dir remembers such identifiers.
+// would then acknowledge e and drop it as a repetition. Even a Dir may have lost its files.
 func (s *sender) mayCollide(e *outbox.Entry) bool {
-	return e.QoS == packet.ExactlyOnce && !e.Cleared && !s.c.ownSession && s.c.cfg.Dir == ""
+	return e.QoS == packet.ExactlyOnce && !e.Cleared && !s.c.ownSession
 }
 
 // clearIDs sends PUBREL for e and for the next entries that may collide, and blocks until the answers.

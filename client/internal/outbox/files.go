@@ -100,6 +100,7 @@ func (o *Outbox) load(number uint64) error {
 		}
 	}
 	e.Number, e.PacketID, e.Released, e.Dup = number, id, b[5] == 1, e.QoS > packet.AtMostOnce
+	e.Cleared = true // if the server holds the identifier, it is taken to be for this message
 	o.lastID = id
 	o.append(e)
 	return nil
