@@ -36,7 +36,8 @@ const (
 // subscribeID is the Packet Identifier of a client's only SUBSCRIBE.
 const subscribeID = 1
 
-// client is one Network Connection of the generator.
+// client is one Network Connection of the generator. It reads with client/wire, and netloop does its
+// dialing, TLS and WebSocket: client/conn would cost three goroutines and a buffer for each connection.
 type client struct {
 	// static
 	fleet  *fleet
@@ -196,25 +197,25 @@ func (c *client) OnPublish(f packet.Frame) error {
 	if c.filter == "" {
 		return wire.Unexpected(f.Type)
 	}
-	d, ok := cutPublish(f, c.fleet.opts.Version)
+	d, ok := wire.CutPublish(f, c.fleet.opts.Version)
 	switch {
 	case !ok:
 		return fmt.Errorf("%w: malformed PUBLISH", ErrUnexpected)
-	case string(d.topic) != c.filter:
-		return fmt.Errorf("%w: PUBLISH for topic %q", ErrUnexpected, d.topic)
-	case len(d.payload) != c.fleet.opts.Payload:
-		return fmt.Errorf("%w: PUBLISH with a payload of %d bytes, not %d", ErrUnexpected, len(d.payload), c.fleet.opts.Payload)
+	case string(d.TopicName) != c.filter:
+		return fmt.Errorf("%w: PUBLISH for topic %q", ErrUnexpected, d.TopicName)
+	case len(d.Payload) != c.fleet.opts.Payload:
+		return fmt.Errorf("%w: PUBLISH with a payload of %d bytes, not %d", ErrUnexpected, len(d.Payload), c.fleet.opts.Payload)
 	case c.role == nil:
 		return fmt.Errorf("%w: PUBLISH that nobody sent", ErrUnexpected)
 	}
 	switch {
-	case d.id == 0:
+	case d.PacketID == 0:
 	case c.held != nil:
-		c.held.add(d.id)
+		c.held.add(d.PacketID)
 	default:
-		c.meter.acks = append(c.meter.acks, byte(packet.TypePubAck)<<4, 2, byte(d.id>>8), byte(d.id))
+		c.meter.acks = append(c.meter.acks, byte(packet.TypePubAck)<<4, 2, byte(d.PacketID>>8), byte(d.PacketID))
 	}
-	return c.role.message(readMark(d.payload))
+	return c.role.message(readMark(d.Payload))
 }
 
 // OnConnAck subscribes, if the client has to.

@@ -13,47 +13,6 @@ const (
 	sequenceAt  = 12
 )
 
-// delivery is the content of a PUBLISH from the broker.
-type delivery struct {
-	topic   []byte
-	id      packet.PacketID // 0 at QoS 0
-	payload []byte
-}
-
-// cutPublish splits a PUBLISH. It does not check the Topic Name, because the caller compares it
-// with the expected one, and it skips MQTT 5 properties. That is all a generator needs, and takes a
-// fraction of the time of packet.Publish.
-func cutPublish(f packet.Frame, v packet.Version) (d delivery, ok bool) {
-	b := f.Body
-	if len(b) < 2 {
-		return d, false
-	}
-	n := 2 + int(binary.BigEndian.Uint16(b))
-	if f.Flags&0x06 != 0 {
-		if len(b) < n+2 {
-			return d, false
-		}
-		d.id = packet.PacketID(binary.BigEndian.Uint16(b[n:]))
-		d.topic, b = b[2:n], b[n+2:]
-		ok = d.id != 0
-	} else {
-		if len(b) < n {
-			return d, false
-		}
-		d.topic, b = b[2:n], b[n:]
-		ok = true
-	}
-	if v == packet.V5 {
-		size, k := binary.Uvarint(b)
-		if k <= 0 || k > 4 || size > uint64(len(b)-k) {
-			return d, false
-		}
-		b = b[k+int(size):]
-	}
-	d.payload = b
-	return d, ok
-}
-
 // template is a PUBLISH without the parts that change from message to message.
 type template struct {
 	head   []byte // the packet up to and including the mark, or all of it

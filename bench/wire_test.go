@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
+	"github.com/holdfast-mqtt/holdfast/client/wire"
 )
 
 // TestTemplate checks the output of publishers with the codec, and lets subscribers read it.
@@ -30,55 +31,15 @@ func TestTemplate(t *testing.T) {
 				if string(p.Topic) != "a/b" || p.PacketID != wantID || len(p.Payload) != size || p.QoS != q {
 					t.Errorf("got topic %q, id %d, %d bytes, QoS %d, want a/b, %d, %d, %d", p.Topic, p.PacketID, len(p.Payload), p.QoS, wantID, size, q)
 				}
-				d, ok := cutPublish(f, v)
-				if !ok || string(d.topic) != "a/b" || d.id != wantID || !bytes.Equal(d.payload, p.Payload) {
-					t.Errorf("cutPublish: got %q, %d, %d bytes, %t, want what the codec says", d.topic, d.id, len(d.payload), ok)
+				d, ok := wire.CutPublish(f, v)
+				if !ok || string(d.TopicName) != "a/b" || d.PacketID != wantID || !bytes.Equal(d.Payload, p.Payload) {
+					t.Errorf("wire.CutPublish: got %q, %d, %d bytes, %t, want what the codec says", d.TopicName, d.PacketID, len(d.Payload), ok)
 				}
-				if got, want := readMark(d.payload), (mark{1 << 40, 7, 99}); got != want {
+				if got, want := readMark(d.Payload), (mark{1 << 40, 7, 99}); got != want {
 					t.Errorf("got mark %+v, want %+v", got, want)
 				}
 			}
 		}
-	}
-}
-
-// TestCutPublishProperties checks that the properties of MQTT 5 are skipped.
-func TestCutPublishProperties(t *testing.T) {
-	b := packet.AppendPublish(nil, packet.V5, &packet.PublishOut{
-		QoS: 1, PacketID: 3, Topic: "t", Payload: []byte("payload"), SubscriptionIDs: make200(),
-	})
-	f, _, err := packet.ReadFrame(b, packet.MaxPacketSize)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if d, ok := cutPublish(f, packet.V5); !ok || string(d.payload) != "payload" {
-		t.Errorf("got %q, %t, want payload", d.payload, ok)
-	}
-}
-
-// make200 returns enough identifiers for a property length of two bytes.
-func make200() []uint32 {
-	ids := make([]uint32, 200)
-	for i := range ids {
-		ids[i] = uint32(i + 1)
-	}
-	return ids
-}
-
-func TestCutPublishTruncated(t *testing.T) {
-	for _, v := range []packet.Version{packet.V311, packet.V5} {
-		body := packet.AppendPublish(nil, v, &packet.PublishOut{QoS: 1, PacketID: 3, Topic: "topic"})[2:]
-		for n := range body {
-			if _, ok := cutPublish(packet.Frame{Type: packet.TypePublish, Flags: 2, Body: body[:n]}, v); ok {
-				t.Errorf("%s, %d of %d bytes: got ok, want not", v, n, len(body))
-			}
-		}
-	}
-	if _, ok := cutPublish(packet.Frame{Flags: 2, Body: []byte{0, 1, 't', 0, 0}}, packet.V311); ok {
-		t.Error("Packet Identifier 0: got ok, want not")
-	}
-	if _, ok := cutPublish(packet.Frame{Body: []byte{0, 1, 't', 9, 0}}, packet.V5); ok {
-		t.Error("properties beyond the packet: got ok, want not")
 	}
 }
 
@@ -97,11 +58,11 @@ func TestHotPathDoesNotAllocate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d, ok := cutPublish(f, packet.V311)
-		if !ok || string(d.topic) != "bench/12345678/1" {
+		d, ok := wire.CutPublish(f, packet.V311)
+		if !ok || string(d.TopicName) != "bench/12345678/1" {
 			t.Fatal("not cut")
 		}
-		mk := readMark(d.payload)
+		mk := readMark(d.Payload)
 		m.now = 0
 		if m.count(&tr, mk.sequence) {
 			m.arrived(mk.stamp)
@@ -122,7 +83,7 @@ func BenchmarkMessage(b *testing.B) {
 	for seq := uint32(0); b.Loop(); seq++ {
 		buf = tmpl.append(buf[:0], 1, 0, seq)
 		f, _, _ := packet.ReadFrame(buf, packet.MaxPacketSize)
-		d, _ := cutPublish(f, packet.V311)
-		m.count(&tr, readMark(d.payload).sequence)
+		d, _ := wire.CutPublish(f, packet.V311)
+		m.count(&tr, readMark(d.Payload).sequence)
 	}
 }

@@ -3,11 +3,12 @@ package neighbours
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
+	"github.com/holdfast-mqtt/holdfast/client/conn"
+	"github.com/holdfast-mqtt/holdfast/client/wire"
 )
 
 const (
@@ -23,52 +24,41 @@ type neighbour struct {
 	lasting bool // its Session outlives the connection
 }
 
-// connect returns a connection that has received its CONNACK and has sent its SUBSCRIBE.
-func (n *neighbour) connect(ctx context.Context) (net.Conn, error) {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", n.addr)
-	if err != nil {
-		return nil, err
-	}
-	out := packet.AppendConnect(nil, &packet.Connect{Version: packet.V311, ClientID: "neighbour", CleanStart: !n.lasting})
-	out = packet.AppendSubscribe(out, packet.V311, &packet.Subscribe{PacketID: 1, Filters: []packet.Filter{{TopicFilter: "#", QoS: 1}}})
-	_ = c.SetDeadline(time.Now().Add(longAnswer)) // a closed connection reports that when it is used
-	var connAck [4]byte
-	if _, err = c.Write(out); err == nil {
-		_, err = io.ReadFull(c, connAck[:])
-	}
-	if err == nil && (connAck[0] != byte(packet.TypeConnAck)<<4 || connAck[3] != 0) {
-		err = fmt.Errorf("the broker refuses it: % x", connAck)
-	}
-	if err != nil {
-		c.Close()
-		return nil, fmt.Errorf("neighbour: %w", err)
-	}
-	_ = c.SetDeadline(time.Time{})
-	return c, nil
+// everything is the neighbour's subscription.
+var everything = packet.Subscribe{PacketID: 1, Filters: []packet.Filter{{TopicFilter: "#", QoS: 1}}}
+
+func (n *neighbour) hello() *packet.Connect {
+	return &packet.Connect{Version: packet.V311, ClientID: "neighbour", CleanStart: !n.lasting}
 }
 
 // subscribeAndLeave leaves a Session of a disconnected client behind.
 func (n *neighbour) subscribeAndLeave(ctx context.Context) error {
-	c, err := n.connect(ctx)
+	ctx, cancel := context.WithTimeout(ctx, 2*longAnswer)
+	defer cancel()
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", n.addr)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	if _, err := c.Write(packet.AppendDisconnect(nil, packet.V311, &packet.Disconnect{}, 0)); err != nil {
-		return err
+	inbox := conn.NewInbox()
+	inbox.Close() // it takes no messages
+	c, err := conn.Open(ctx, socket, conn.Options{Connect: n.hello(), Inbox: inbox, Timeout: longAnswer})
+	if err == nil {
+		_, err = c.Subscribe(ctx, everything)
+		c.Close(&packet.Disconnect{})
 	}
-	_ = c.SetDeadline(time.Now().Add(longAnswer))
-	_, err = io.Copy(io.Discard, c) // until the broker has handled everything
-	return err
+	if err != nil {
+		return fmt.Errorf("neighbour: %w", err)
+	}
+	return nil
 }
 
 // crawl reads slowly until ctx ends, and connects again whenever it is disconnected. It returns the
 // number of its connections.
 func (n *neighbour) crawl(ctx context.Context) (connections int) {
 	for ctx.Err() == nil {
-		if c, err := n.connect(ctx); err == nil {
+		if c, err := new(net.Dialer).DialContext(ctx, "tcp", n.addr); err == nil {
 			connections++
-			crawlOn(ctx, c)
+			crawlOn(ctx, c, n.hello())
 			c.Close()
 		}
 		select {
@@ -79,12 +69,16 @@ func (n *neighbour) crawl(ctx context.Context) (connections int) {
 	return connections
 }
 
-// crawlOn reads from c and acknowledges complete messages, until c or ctx ends.
-func crawlOn(ctx context.Context, c net.Conn) {
+// crawlOn sends hello, reads from c and acknowledges complete messages, until c or ctx ends.
+func crawlOn(ctx context.Context, c net.Conn, hello *packet.Connect) {
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	defer stop()
 	tick := time.NewTicker(readEvery)
 	defer tick.Stop()
+	if _, err := c.Write(packet.AppendConnect(nil, hello)); err != nil {
+		return
+	}
+	reader := wire.NewReader(hello)
 	var got []byte
 	buf := make([]byte, readBytes)
 	for {
@@ -92,11 +86,13 @@ func crawlOn(ctx context.Context, c net.Conn) {
 		if err != nil {
 			return
 		}
-		var acks []byte
-		if got, acks, err = acknowledge(append(got, buf[:k]...)); err != nil {
+		var answers crawler
+		got = append(got, buf[:k]...)
+		if k, err = reader.Feed(got, &answers); err != nil {
 			return
 		}
-		if _, err := c.Write(acks); err != nil {
+		got = got[k:]
+		if _, err := c.Write(answers.out); err != nil {
 			return
 		}
 		select {
@@ -107,22 +103,25 @@ func crawlOn(ctx context.Context, c net.Conn) {
 	}
 }
 
-// acknowledge removes complete packets from data and returns the PUBACKs for them.
-func acknowledge(data []byte) (rest, acks []byte, err error) {
-	for {
-		f, size, err := packet.ReadFrame(data, packet.MaxPacketSize)
-		if err != nil || size == 0 {
-			return data, acks, err
-		}
-		if f.Type == packet.TypePublish {
-			var p packet.Publish
-			if err := p.DecodeFromServer(f, packet.V311); err != nil {
-				return data, acks, err
-			}
-			if p.QoS > 0 {
-				acks = packet.AppendAck(acks, packet.TypePubAck, packet.V311, p.PacketID, 0)
-			}
-		}
-		data = data[size:]
-	}
+// crawler is a wire.Handler that subscribes and acknowledges.
+type crawler struct {
+	out []byte // what is to be sent
 }
+
+func (c *crawler) OnConnAck(*packet.ConnAck) error {
+	c.out = packet.AppendSubscribe(c.out, packet.V311, &everything)
+	return nil
+}
+
+func (c *crawler) OnPublish(f packet.Frame) error {
+	var p packet.Publish
+	err := p.DecodeFromServer(f, packet.V311)
+	if err == nil && p.QoS > 0 {
+		c.out = packet.AppendAck(c.out, packet.TypePubAck, packet.V311, p.PacketID, 0)
+	}
+	return err
+}
+
+func (*crawler) OnAck(t packet.Type, _ packet.Ack) error    { return wire.Unexpected(t) }
+func (*crawler) OnSubAck(packet.Type, *packet.SubAck) error { return nil }
+func (*crawler) OnPingResp() error                          { return nil }
