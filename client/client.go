@@ -37,7 +37,7 @@ type Client struct {
 	closing func() error
 
 	// owned by run
-	spoke5     bool // a server has accepted MQTT 5
+	excuses    int  // hang-ups that may yet come before MQTT 3.1.1 is tried
 	ownSession bool // the Session has begun after Start
 	unsure     bool // a CONNECT got no answer, and may have begun a Session without subscriptions
 

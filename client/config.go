@@ -42,7 +42,7 @@ type Config struct {
 	// Username and Password are left out if empty.
 	Username, Password string
 	// Credentials takes their place, for tokens that expire. It is called before each attempt, and
-	// an error fails only that attempt.
+	// an error fails only that attempt. ctx ends after three times Timeout.
 	Credentials func(ctx context.Context) (username, password string, err error)
 	// SessionExpiry is how long the server keeps the Session. 0 means as long as it allows.
 	SessionExpiry time.Duration

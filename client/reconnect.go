@@ -19,6 +19,10 @@ const (
 	maxHops = 4
 	// minGap is the least time between attempts that a change of network brings about.
 	minGap = time.Second
+	// maxExcuses is how many hang-ups are blamed on the line after a server has accepted MQTT 5.
+	maxExcuses = 3
+	// credentialTimeouts is how many time-outs Config.Credentials may take: it has its own connection to make.
+	credentialTimeouts = 3
 )
 
 // run is the only goroutine that connects. Each connection is closed before the next is dialed.
@@ -105,7 +109,9 @@ var errCredentials = errors.New("get credentials")
 func (c *Client) connect(ctx context.Context) (link *conn.Conn, err error) {
 	username, password := c.cfg.Username, c.cfg.Password
 	if c.cfg.Credentials != nil {
-		if username, password, err = c.cfg.Credentials(ctx); err != nil {
+		bounded, cancel := context.WithTimeout(ctx, credentialTimeouts*c.cfg.Timeout)
+		defer cancel()
+		if username, password, err = c.cfg.Credentials(bounded); err != nil {
 			return nil, fmt.Errorf("%w: %w", errCredentials, err)
 		}
 	}
@@ -114,13 +120,16 @@ func (c *Client) connect(ctx context.Context) (link *conn.Conn, err error) {
 	link, err = c.greet(ctx, c.dialer.Dial, &hello)
 	r, refused := errors.AsType[*RefusedError](err)
 	// Some old servers just hang up. So does a proxy whose server is restarting.
-	old := refused && r.Code == packet.UnsupportedProtocolVersion || errors.Is(err, ErrConnectionLost) && !c.spoke5
-	if old && c.cfg.Version == "" {
+	switch hungUp := errors.Is(err, ErrConnectionLost); {
+	case err == nil:
+		c.excuses = maxExcuses
+	case hungUp && c.excuses > 0:
+		c.excuses--
+	case c.cfg.Version == "" && (hungUp || refused && r.Code == packet.UnsupportedProtocolVersion):
 		hello.Version = packet.V311
 		setLogin(&hello, username, password)
 		return c.greet(ctx, c.dialer.Redial, &hello)
 	}
-	c.spoke5 = c.spoke5 || err == nil
 	return link, err
 }
 

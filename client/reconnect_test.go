@@ -127,6 +127,16 @@ func TestFreshCredentials(t *testing.T) {
 	})
 }
 
+func TestSilentTokenService(t *testing.T) {
+	play(t, func(s *stage) {
+		s.cfg.Credentials = func(ctx context.Context) (string, string, error) { <-ctx.Done(); return "", "", ctx.Err() }
+		s.start()
+		time.Sleep(2 * time.Minute)
+		equal(s.T, "tried again", len(s.errs) > 1, true)
+		wantErr(s.T, <-s.errs, context.DeadlineExceeded)
+	})
+}
+
 func TestBusyServerGetsRest(t *testing.T) {
 	play(t, func(s *stage) {
 		c := s.start()
@@ -184,6 +194,20 @@ func TestFallback(t *testing.T) {
 			equal(s.T, "version after a server with MQTT 5 hangs up", s.call().hello.Version, packet.V5)
 		})
 	}
+}
+
+// The next server may be an old one, although the last had MQTT 5.
+func TestFallbackAfterMQTT5(t *testing.T) {
+	play(t, func(s *stage) {
+		s.start()
+		s.accept().Reset()
+		for range 4 {
+			p := s.call()
+			equal(s.T, "version", p.hello.Version, packet.V5)
+			_ = p.Close()
+		}
+		equal(s.T, "version at last", s.call().hello.Version, packet.V311)
+	})
 }
 
 func TestServerKeepAlive(t *testing.T) {
