@@ -18,6 +18,8 @@ func TestKeysArePromised(t *testing.T) {
 		offered = append(offered, s.name+" "+s.env())
 	}
 	offered = append(offered, keys("apps.NAME", reflect.TypeFor[App]())...)
+	offered = append(offered, keys("bridges", reflect.TypeFor[Bridges]())...)
+	offered = append(offered, keys("webhooks", reflect.TypeFor[Webhooks]())...)
 	offered = append(offered, keys("profile", reflect.TypeFor[Native]())...)
 	promise.Check(t, "keys.txt", offered, *update)
 }
