@@ -3,6 +3,7 @@ package badger
 import (
 	"bytes"
 	"context"
+	"maps"
 	"reflect"
 	"regexp"
 	"runtime"
@@ -24,31 +25,39 @@ import (
 // each compaction, on the compacting goroutine, between choosing the tables and reading them. So
 // this package installs a tracer that verifies these tables and then forwards the span.
 
-// compactions holds the open data directories.
+// The span does not name its database, but it has the size of the tables. So each open data directory
+// has a size of its own, a few bytes above Badger's default.
+const baseTableSize = 2 << 20
+
+// compactions holds the open data directories, by the size of their tables.
 var compactions struct {
 	once sync.Once
 	mu   sync.Mutex
-	open map[*scrubber]struct{}
+	open map[int64]*scrubber
 }
 
 // watch makes sure that tables of the data directory are verified before each compaction, until
-// unwatch is called.
+// unwatch is called. Badger must be opened with s.tableSize.
 func (s *scrubber) watch() {
 	c := &compactions
 	c.once.Do(func() { otel.SetTracerProvider(newCompactionTracers()) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == nil {
-		c.open = make(map[*scrubber]struct{})
+		c.open = make(map[int64]*scrubber)
 	}
-	c.open[s] = struct{}{}
+	s.tableSize = baseTableSize + 1
+	for c.open[s.tableSize] != nil {
+		s.tableSize++
+	}
+	c.open[s.tableSize] = s
 }
 
 func (s *scrubber) unwatch() {
 	c := &compactions
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.open, s)
+	maps.DeleteFunc(c.open, func(_ int64, open *scrubber) bool { return open == s })
 }
 
 // compactionTracers provides the tracer for Badger's spans. It forwards all spans to the program's
@@ -91,7 +100,7 @@ func (t compactionTracer) Start(ctx context.Context, name string, o ...trace.Spa
 type compactionSpan struct{ trace.Span }
 
 // SetAttributes implements trace.Span. Badger sets the attribute Compaction before it reads the
-// tables. The span does not name its database, so all open databases are asked.
+// tables.
 func (s compactionSpan) SetAttributes(attributes ...attribute.KeyValue) {
 	s.Span.SetAttributes(attributes...)
 	for _, a := range attributes {
@@ -101,14 +110,12 @@ func (s compactionSpan) SetAttributes(attributes ...attribute.KeyValue) {
 		about := parseCompaction(a.Value.AsString())
 		c := &compactions
 		c.mu.Lock()
-		open := make([]*scrubber, 0, len(c.open))
-		for s := range c.open {
-			open = append(open, s)
-		}
+		open := maps.Clone(c.open)
 		c.mu.Unlock()
-		about.ofAny = len(open) > 1
-		for _, s := range open {
-			s.beforeCompaction(about)
+		for size, s := range open {
+			if about.tableSize == size || about.tableSize == 0 {
+				s.beforeCompaction(about)
+			}
 		}
 	}
 }
@@ -121,16 +128,18 @@ const (
 )
 
 // beforeCompaction verifies the tables that a compaction may read. It blocks the compaction while
-// they are damaged and cannot be repaired. If the Store is closed meanwhile, it ends the compacting
-// goroutine.
+// they are damaged and cannot be repaired, or there is no space for new ones. If the Store is closed
+// meanwhile, it ends the compacting goroutine.
 func (s *scrubber) beforeCompaction(c compaction) {
 	for try := 0; ; try++ {
-		err := s.verifyFor(c)
-		if err == nil && !s.paused.Load() {
-			return
-		}
-		if err != nil && try%compactionTell == 0 {
-			s.failed(err)
+		if !s.paused.Load() && !s.noSpace() {
+			err := s.verifyFor(c)
+			if err == nil {
+				return
+			}
+			if try%compactionTell == 0 {
+				s.failed(err)
+			}
 		}
 		if s.closing.Load() {
 			runtime.Goexit()
@@ -143,9 +152,6 @@ func (s *scrubber) verifyFor(c compaction) error {
 	tables, err := s.tables()
 	if err != nil {
 		return err
-	}
-	if c.foreign(tables) {
-		return nil
 	}
 	for i, t := range tables {
 		var next []byte // first key of the next table in the level; all keys of this table come before it
@@ -164,24 +170,15 @@ func (s *scrubber) verifyFor(c compaction) error {
 
 // compaction describes the tables that a compaction reads. The zero value matches every table.
 type compaction struct {
-	levels []int
-	ranges []keyRange
-	ofAny  bool // several databases are open, and it may belong to any of them
+	levels    []int
+	ranges    []keyRange
+	tableSize int64 // of its database
 }
 
 // keyRange is the keys from left to right, both included, or all keys.
 type keyRange struct {
 	left, right []byte
 	all         bool
-}
-
-// foreign reports whether the compaction certainly belongs to another database. Its first range
-// begins with the first key of one of its tables.
-func (c compaction) foreign(tables []scrubTable) bool {
-	if !c.ofAny || len(c.ranges) == 0 || c.ranges[0].all || c.ranges[0].left == nil {
-		return false
-	}
-	return !slices.ContainsFunc(tables, func(t scrubTable) bool { return bytes.Equal(t.first, c.ranges[0].left) })
 }
 
 // touches reports whether the compaction may read a table. first is the first key of the table;
@@ -196,7 +193,7 @@ func (c compaction) touches(level int, first, next []byte) bool {
 }
 
 var (
-	compactionLevel = regexp.MustCompile(` t:\{baseLevel:(\d+) .* p:\{level:(\d+) `)
+	compactionLevel = regexp.MustCompile(` t:\{baseLevel:(\d+) targetSz:\[[\d ]*\] fileSz:\[\d+ (\d+) .* p:\{level:(\d+) `)
 	compactionRange = regexp.MustCompile(` (?:this|next)Range:\{left:\[([\d ]*)\] right:\[([\d ]*)\] inf:(true|false) `)
 )
 
@@ -211,7 +208,8 @@ func parseCompaction(s string) compaction {
 		c.ranges = append(c.ranges, keyRange{parseBytes(r[1]), parseBytes(r[2]), r[3] == "true"})
 	}
 	base, _ := strconv.Atoi(level[1])
-	from, _ := strconv.Atoi(level[2])
+	c.tableSize, _ = strconv.ParseInt(level[2], 10, 64)
+	from, _ := strconv.Atoi(level[3])
 	switch {
 	case from > 0:
 		c.levels = []int{from, from + 1}

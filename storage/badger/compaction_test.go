@@ -3,6 +3,7 @@ package badger
 import (
 	"context"
 	"slices"
+	"sync"
 	"testing"
 
 	"go.opentelemetry.io/otel"
@@ -62,6 +63,9 @@ func TestParseCompaction(t *testing.T) {
 		t.Fatal("got no word of the compaction")
 	}
 	c := parseCompaction(said[0])
+	if c.tableSize != s.scrub.tableSize {
+		t.Errorf("size of tables in %q: got %d, want %d", said[0], c.tableSize, s.scrub.tableSize)
+	}
 	if !slices.Equal(c.levels, []int{0, 6}) {
 		t.Errorf("levels of %q: got %v, want [0 6]", said[0], c.levels)
 	}
@@ -79,5 +83,24 @@ func TestParseCompaction(t *testing.T) {
 	}
 	if !parseCompaction("something else").touches(3, []byte("a"), []byte("b")) {
 		t.Error("a compaction that is not understood: got a table that is left out, want all")
+	}
+}
+
+// A node has many databases. One that holds its compactions back, and closes, must not end those of another.
+func TestCompactionOfAnotherDatabase(t *testing.T) {
+	o := Options{Dir: t.TempDir()}
+	inTables(t, o, 1)
+	s, other := openForTest(t, o), copyForTest(t, t.TempDir())
+	defer closeStore(t, s)
+	other.KeepExpired(true)
+	other.base.scrub.closing.Store(true)
+	returned := false
+	var compacting sync.WaitGroup
+	compacting.Go(func() {
+		compact(t, s)
+		returned = true
+	})
+	if compacting.Wait(); !returned {
+		t.Error("the goroutine of the compaction was ended")
 	}
 }

@@ -212,6 +212,6 @@ func (c *Copy) KeepExpired(keep bool) { c.base.scrub.paused.Store(keep) }
 // Stats is like Store.Stats. It includes all Stores that have led the Copy.
 func (c *Copy) Stats() Stats { return cmp.Or(c.leader.Load(), c.base).Stats() }
 
-// Close closes the directory, without a Sync. A Store from Lead must be closed first. Badger
-// writes a table when it closes, so the process may die if Health reports NoSpace.
+// Close closes the directory, without a Sync. A Store from Lead must be closed first. If Health reports
+// NoSpace, the directory may stay locked until the process ends.
 func (c *Copy) Close() error { return c.base.Close() }

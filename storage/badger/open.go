@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
@@ -82,9 +83,10 @@ func (s *Store) open() error {
 	if err := s.scrub.open(); err != nil {
 		return err
 	}
+	s.scrub.noSpace = func() bool { return s.lacks(min(s.opts.MinFree/4, openBytes)) }
 	s.scrub.watch()
 	var err error
-	if s.db, err = openBadger(s.opts); err != nil {
+	if s.db, err = openBadger(s.opts, s.scrub.tableSize); err != nil {
 		return err
 	}
 	err = s.catchUp()
@@ -127,7 +129,7 @@ func prepareDir(scrub *scrubber) (*os.File, error) {
 	return lock, nil
 }
 
-func openBadger(o Options) (*bdb.DB, error) {
+func openBadger(o Options, tableSize int64) (*bdb.DB, error) {
 	opt := bdb.DefaultOptions(o.Dir).
 		WithLogger(badgerLog{o.Logger}).
 		WithSyncWrites(o.Sync == SyncAlways).
@@ -135,6 +137,7 @@ func openBadger(o Options) (*bdb.DB, error) {
 		WithDetectConflicts(false).
 		WithMetricsEnabled(false).
 		WithMemTableSize(o.hooks.memTable).
+		WithBaseTableSize(tableSize).
 		WithNumMemtables(memTables).
 		WithNumLevelZeroTablesStall(levelZeroStall).
 		WithNumCompactors(2).
@@ -303,13 +306,32 @@ func (s *Store) Close() error {
 			s.sync()
 			return // the locks are still held
 		}
-		s.tools.Lock()
-		err := s.db.Close() // first: it forces onto the disk what the journal has, too
-		done := err == nil && s.recent.empty() && s.broken.Load() == nil
-		s.closed = errors.Join(err, s.journal.close(done))
-		s.tools.Unlock()
-		s.scrub.unwatch()
-		s.lock.Close()
+		s.closed = s.closeFiles()
 	})
 	return s.closed
+}
+
+// lastSpace is held while a database closes on a disk that is nearly full, so that the copies of a node do
+// not all count on the same bytes.
+var lastSpace sync.Mutex
+
+// closeFiles closes the database, which turns its logs into tables. Without space for these it leaves the
+// database open and locked.
+func (s *Store) closeFiles() error {
+	s.tools.Lock()
+	defer s.tools.Unlock()
+	if s.lacks(s.opts.MinFree / 4) {
+		lastSpace.Lock()
+		defer lastSpace.Unlock()
+	}
+	if logs, _ := logBytes(s.opts.Dir); s.lacks(logs + logs/8 + closeBytes) { // Badger reports a directory that can't be read
+		s.log.Warn("no space to close the database, it is left as a crash would leave it", "dir", s.opts.Dir)
+		s.scrub.paused.Store(true)
+		s.sync()
+		return nil
+	}
+	defer s.lock.Close()
+	defer s.scrub.unwatch()
+	err := s.db.Close() // first: it forces onto the disk what the journal has, too
+	return errors.Join(err, s.journal.close(err == nil && s.recent.empty() && s.broken.Load() == nil))
 }

@@ -92,7 +92,7 @@ func openFiller(dir string, memTable int64) (*filler, error) {
 		return nil, err
 	}
 	if err = f.checkSpace(); err == nil {
-		f.db, err = openBadger(o)
+		f.db, err = openBadger(o, baseTableSize)
 	}
 	if err != nil {
 		f.lock.Close()

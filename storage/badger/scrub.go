@@ -31,6 +31,9 @@ type scrubber struct {
 	mark    []byte       // the directory's mark
 	large   uint64       // minimum size in bytes of values in the value log
 
+	tableSize int64       // set by watch
+	noSpace   func() bool // reports whether the disk is too full for any compaction
+
 	lostMeta atomic.Bool // a damaged block may have held the Store's own keys, which must be written again
 
 	mu    sync.Mutex // held while a table is changed

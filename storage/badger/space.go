@@ -83,8 +83,28 @@ func spaceFor(was spaceLeft, free, minFree int64) spaceLeft {
 	return plenty
 }
 
-// openBytes is the minimum that Badger writes when it opens a directory.
-const openBytes = 16 << 20
+// lacks reports whether fewer than so many bytes are free now.
+func (s *Store) lacks(bytes int64) bool {
+	free, err := s.opts.hooks.free(s.opts.Dir)
+	return err == nil && free < bytes
+}
+
+// The space that Badger needs to open and to close a directory, apart from that for its logs.
+const (
+	openBytes  = 16 << 20
+	closeBytes = 1 << 20
+)
+
+// logBytes returns the disk space of the logs that Badger has yet to turn into tables.
+func logBytes(dir string) (bytes int64, err error) {
+	logs, err := logFiles(dir, ".mem")
+	for _, l := range logs {
+		if info, err := os.Stat(l.path); err == nil {
+			bytes += diskBytes(info)
+		}
+	}
+	return bytes, err
+}
 
 // spaceToOpen returns an error if the disk is too full to open a data directory. When Badger opens,
 // it writes headers and turns its logs into tables of the same size. It does so through memory
@@ -94,7 +114,7 @@ func spaceToOpen(o Options) error {
 	if err != nil {
 		return err
 	}
-	logs, err := logFiles(o.Dir, ".mem")
+	logs, err := logBytes(o.Dir)
 	if err != nil {
 		return err
 	}
@@ -102,14 +122,9 @@ func spaceToOpen(o Options) error {
 	if err != nil {
 		return err
 	}
-	need := int64(openBytes)
+	need := openBytes + logs
 	for _, path := range journals {
 		if info, err := os.Stat(path); err == nil {
-			need += diskBytes(info)
-		}
-	}
-	for _, l := range logs {
-		if info, err := os.Stat(l.path); err == nil {
 			need += diskBytes(info)
 		}
 	}

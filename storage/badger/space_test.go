@@ -67,3 +67,36 @@ func TestDiskFull(t *testing.T) {
 		}
 	})
 }
+
+// Badger writes tables through memory maps, which is a SIGBUS when another program has taken the last byte.
+func TestNoTableIsWrittenWithoutSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var free atomic.Int64
+		free.Store(1 << 30)
+		o := Options{Dir: t.TempDir(), hooks: hooks{free: func(string) (int64, error) { return free.Load(), nil }}}
+		mb := inTables(t, o, 1)
+		s := openQuietly(t, o)
+		put(t, s, mb, 2, text("m"))
+		seqs(t, s, mb)
+
+		free.Store(0)
+		begun := make(chan bool, 1)
+		go func() {
+			s.scrub.beforeCompaction(compaction{})
+			begun <- true
+		}()
+		if synctest.Wait(); len(begun) > 0 {
+			t.Error("got a compaction, want it to wait")
+		}
+		free.Store(1 << 30)
+		<-begun
+
+		free.Store(0)
+		closeStore(t, s)
+		if tables, err := s.scrub.tables(); len(tables) != 1 {
+			t.Errorf("after Close: got %d tables, %v, want only the old one", len(tables), err)
+		}
+		succeed(t, s.db.Close()) // in place of the end of the process
+		s.scrub.unwatch()
+	})
+}
