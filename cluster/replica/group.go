@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -33,9 +32,6 @@ type Group struct {
 	refused, tenures, snapshots atomic.Uint64
 }
 
-// removedSuffix marks the directory of a shard that is being deleted.
-const removedSuffix = ".removed"
-
 // Open opens the copy of shard n in dir, or makes an empty one. That waits for Bootstrap, or for a leader
 // to add it. serve is called for each Tenure, one call at a time. The caller must close the Group.
 //
@@ -45,9 +41,6 @@ func (h *Host) Open(n int, id, dir string, serve shard.ServeFunc) (*Group, error
 	g.closing, g.close = context.WithCancel(context.Background())
 	if h.group(n) != nil {
 		return nil, fmt.Errorf("shard %d is still open", n)
-	}
-	if err := os.RemoveAll(dir + removedSuffix); err != nil {
-		return nil, err
 	}
 	m, err := g.openMember()
 	if err != nil {
@@ -165,15 +158,4 @@ func (g *Group) Close(ctx context.Context) error {
 	case <-time.After(g.host.cfg.patience()):
 		return fmt.Errorf("close shard %d: %w", g.shard, context.Cause(ctx))
 	}
-}
-
-// Destroy closes the Group and deletes its directory. The node must no longer be a member.
-func (g *Group) Destroy(ctx context.Context) error {
-	if err := g.Close(ctx); err != nil {
-		return err
-	}
-	if err := moveSafely(g.dir, g.dir+removedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) { // never leave half a copy
-		return err
-	}
-	return os.RemoveAll(g.dir + removedSuffix)
 }

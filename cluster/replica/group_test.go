@@ -144,6 +144,22 @@ func TestElectionWithinLease(t *testing.T) {
 	}
 }
 
+func TestLeaseEndsWithSuspend(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		lease := first.node.groups[0].member.Load().serving.Load()
+		for _, slept := range []time.Duration{0, time.Hour} {
+			lease.mu.Lock()
+			lease.wall.Add(-int64(time.Hour))
+			lease.slept -= slept
+			lease.mu.Unlock()
+			if got := first.Holds(); got != (slept == 0) {
+				t.Errorf("an hour later by the wall clock, of which %v in suspend: got Holds %v", slept, got)
+			}
+		}
+		wantValue(t, c.next(first), "before", "1")
+	})
+}
+
 func TestHandOver(t *testing.T) {
 	withLeader(t, func(t *testing.T, c *testCluster, first served) {
 		away := c.others(first.node)[0]
@@ -183,6 +199,9 @@ func TestDiskStalls(t *testing.T) {
 		}
 		second := c.next(first)
 		must(t, set(second.Store, "k", "1"))
+		if s := first.node.groups[0].member.Load().Status(); s.Serving || s.Leader != "" || !s.Stopped {
+			t.Errorf("got %+v, want a member that knows no leader", s)
+		}
 		resume()
 		wantValue(t, c.moveTo(first.node), "k", "1")
 
@@ -273,6 +292,21 @@ func TestClockJumps(t *testing.T) {
 	})
 }
 
+// Two nodes are left, and disagree about the time. With the wrong one, all that is stored would expire.
+func TestWrongClockWinsElection(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		wrong := c.others(first.node)[0]
+		wrong.skew.Store(int64(30 * 24 * time.Hour))
+		time.Sleep(DefaultTimeout)
+		first.node.kill()
+		wrong.campaign()
+		next := c.next(first)
+		if time.Sleep(5 * DefaultTimeout); wrong.groups[0].tenures.Load() > 0 || !next.Holds() {
+			t.Errorf("got a Tenure on %s, holding %v, want none on %s", next.node.name, next.Holds(), wrong.name)
+		}
+	})
+}
+
 func TestSnapshots(t *testing.T) {
 	withLeader(t, func(t *testing.T, c *testCluster, first served) {
 		g, away := first.node.groups[0], c.others(first.node)[0]
@@ -310,10 +344,6 @@ func TestSnapshots(t *testing.T) {
 			}
 		}
 		must(t, added.groups[0].Remove(t.Context(), first.node.id))
-		must(t, g.Destroy(t.Context()))
-		if left, _ := os.ReadDir(filepath.Dir(g.dir)); len(left) > 0 {
-			t.Errorf("after Destroy: got %v, want nothing", left)
-		}
 	})
 }
 

@@ -145,7 +145,7 @@ func (m *member) successor(want raft.ServerID) (best raft.ServerID, ok bool) {
 	for i := range voters {
 		id := voters[(i+m.group.shard)%len(voters)] // not the same for all shards
 		p := m.peers.get(id, term)
-		fit := p.trouble&^wrongClock == 0 && (p.skew+ahead).Abs() <= maxSkew // it compares its clock with ours, which may be the wrong one
+		fit := p.trouble&^wrongClock == 0 && (m.clocks.skew(id, m.cfg.wall())+ahead).Abs() <= maxSkew // it compares its clock with ours, which may be the wrong one
 		if id == cmp.Or(want, id) && fit && m.caughtUp(p) && p.match > match {
 			best, match = id, p.match
 		}

@@ -75,7 +75,7 @@ func (m *member) close() error {
 	err := m.Close()
 	if m.data != nil {
 		m.host.retire(m)
-		for m.Raft.Raft != nil && m.health().NoSpace { // closing would write through a memory map, and risk SIGBUS
+		for m.Raft.Raft != nil && m.health().NoSpace { // it could not be opened again
 			if !pause(m.group.closing, m.cfg.tick()) {
 				break // the log has everything, and a copy that is removed frees space
 			}
@@ -171,13 +171,14 @@ func (m *member) examine() (t trouble) {
 }
 
 // aheadOfMajority returns by how much a leader's wall clock is ahead of one on which a majority of the
-// voters agrees without it. It returns 0 if there is no such majority.
+// voters agrees without it. It returns 0 if there is no such majority. A voter that is down counts with the
+// clock that it last had: the other two could not tell who is right.
 func (m *member) aheadOfMajority() time.Duration {
-	voters, term := m.voters(), m.CurrentTerm()
+	voters, wall := m.voters(), m.cfg.wall()
 	var skews []time.Duration
 	for _, id := range voters {
-		if p := m.peers.get(id, term); recent(p.asked, m.cfg.Timeout) && p.skew.Abs() > maxSkew {
-			skews = append(skews, p.skew)
+		if skew := m.clocks.skew(id, wall); skew.Abs() > maxSkew {
+			skews = append(skews, skew)
 		}
 	}
 	for _, a := range skews {

@@ -34,9 +34,6 @@ func (t trouble) String() string {
 	return strings.Join(all, ", ")
 }
 
-// maxSkew is by how much two wall clocks may differ and still count as equal.
-const maxSkew = 10 * time.Second
-
 // peer is what a leader knows about another member. Times are uptimes.
 type peer struct {
 	term    uint64        // in which the rest was learnt
@@ -45,7 +42,6 @@ type peer struct {
 	match   uint64        // it has the entries up to here
 	copying uint64        // index of the snapshot that it is getting; 0 if there is none
 	trouble trouble
-	skew    time.Duration // by how much its wall clock is ahead of ours
 }
 
 // peers holds what a Raft learns from the messages that pass, and keeps its promises.

@@ -44,6 +44,7 @@ type Raft struct {
 
 	transport transport
 	peers     peers
+	clocks    clocks
 	troubles  atomic.Uint64 // as the shard has reported them
 	ahead     atomic.Int64  // by how many ms the wall clock was ahead of the leader's at its last heartbeat
 }

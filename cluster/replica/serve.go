@@ -77,6 +77,7 @@ func (r *Raft) serveAppend(from note, q *raft.AppendEntriesRequest) (any, error)
 		q.LeaderCommitIndex = min(q.LeaderCommitIndex, last)
 		return r.pass(q, nil)
 	}
+	r.clocks.note(raft.ServerID(from.id), from.wall)
 	r.ahead.Store(r.cfg.wall().UnixMilli() - int64(from.wall))
 	if q.Term > term || r.State() != raft.Follower { // only Raft's own goroutine may change these
 		return r.pass(q, nil)

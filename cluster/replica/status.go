@@ -24,6 +24,7 @@ type Status struct {
 	Refused   uint64    // batches that have failed because no majority had confirmed them
 	LastSync  time.Time // when entries were last forced onto the disk; zero if none were since the start
 	Trouble   string    // what is wrong with the disk or the clock; "" if nothing is
+	Stopped   bool      // because of that it stores no entries
 	Members   []Member
 }
 
@@ -44,7 +45,7 @@ func (g *Group) Status() Status {
 	s := Status{
 		Shard: g.shard, Role: strings.ToLower(state.String()), Leader: string(m.Leader()), Serving: t != nil && t.until.Load() != 0,
 		Term: m.CurrentTerm(), LastIndex: m.LastIndex(), Applied: m.machine.applied.Load(),
-		Refused: g.refused.Load(), Trouble: m.trouble().String(),
+		Refused: g.refused.Load(), Trouble: m.trouble().String(), Stopped: m.disabled() != nil,
 	}
 	committed := max(m.CommitIndex(), m.committed.Load(), s.Applied)
 	s.Lag = committed - s.Applied
@@ -67,6 +68,20 @@ func (g *Group) Status() Status {
 			about.Lag = committed - min(p.match, committed)
 		}
 		s.Members = append(s.Members, about)
+	}
+	return s
+}
+
+// Status is like Group.Status, without what only a shard knows. A member whose disk hangs names no leader,
+// because the library keeps the last one for that long, even if that is itself.
+func (r *Raft) Status() Status {
+	if err := r.disabled(); err != nil {
+		return Status{Trouble: err.Error(), Stopped: true}
+	}
+	s := Status{Leader: string(r.Leader()), Term: r.CurrentTerm(), LastIndex: r.LastIndex(), Applied: r.AppliedIndex()}
+	s.Serving = r.leads(s.Term)
+	for _, server := range r.members() {
+		s.Members = append(s.Members, Member{ID: string(server.ID), Voter: server.Suffrage == raft.Voter})
 	}
 	return s
 }

@@ -14,21 +14,27 @@ type tenure struct {
 	term   uint64          // Raft's
 	ctx    context.Context // ends with the tenure, after holds has become false
 	cancel context.CancelCauseFunc
+	slept  time.Duration // how long the machine had been suspended before the tenure, at most
 
 	mu    sync.Mutex   // held while until is changed
 	until atomic.Int64 // uptime at which the lease must be renewed; 0 after the end
+	wall  atomic.Int64 // the same by the wall clock, in ns since 1970
 	full  atomic.Bool
 }
 
 func (m *member) newTenure(term uint64) *tenure {
 	t := &tenure{m: m, term: term}
+	_, t.slept = suspended()
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	return t
 }
 
 // holds implements shard.Tenure.Holds.
+//
+// The uptime stands still while the machine is suspended, and CLOCK_BOOTTIME costs a system call. So the wall
+// clock, which goes on, says when to ask. If that has only been set, the lease is renewed early.
 func (t *tenure) holds() bool {
-	if until := t.until.Load(); int64(uptime()) < until {
+	if now := time.Now(); int64(now.Sub(origin)) < t.until.Load() && now.UnixNano() < t.wall.Load() {
 		return true
 	}
 	t.mu.Lock()
@@ -41,7 +47,10 @@ func (t *tenure) holds() bool {
 
 // renewLocked extends the lease by the promises that have come in, and reports whether it holds.
 func (t *tenure) renewLocked() bool {
-	m := t.m
+	m, now := t.m, time.Now()
+	if slept, _ := suspended(); slept > t.slept+time.Millisecond {
+		t.endLocked(errSuspended)
+	}
 	if t.ctx.Err() != nil {
 		return false
 	}
@@ -49,6 +58,7 @@ func (t *tenure) renewLocked() bool {
 	if !m.leads(t.term) || until <= uptime() { // after the claim: a vote of this node either sees it, or is seen here
 		return false
 	}
+	t.wall.Store(now.Add(until - now.Sub(origin)).UnixNano())
 	t.until.Store(int64(until))
 	return true
 }

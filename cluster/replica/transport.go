@@ -64,11 +64,11 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, q *raf
 	if err != nil || !a.Success || a.Term != q.Term {
 		return err
 	}
+	if recent(asked, maxSkew/4) {
+		r.clocks.note(id, n.wall)
+	}
 	r.peers.update(id, q.Term, func(p *peer) {
 		p.asked, p.trouble = max(p.asked, asked), n.trouble
-		if recent(asked, maxSkew/4) {
-			p.skew = time.UnixMilli(int64(n.wall)).Sub(r.cfg.wall())
-		}
 		if isHeartbeat(q) {
 			return
 		}
