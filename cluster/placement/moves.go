@@ -23,6 +23,11 @@ func (v *view) draft() *draft {
 		}
 		d.usable[m.ID] = usable
 	}
+	for p := range v.useful { // otherwise two moves to such a node would hold up all repairs
+		if v.useless(p.group, p.id) >= steadyAfter {
+			d.usable[p.id.Node()] = false
+		}
+	}
 	for _, group := range v.table.Groups[:v.table.Meta()] {
 		for _, id := range group.Want {
 			d.held[id.Node()]++
@@ -95,12 +100,12 @@ func (d *draft) moving() (n int) {
 	return n
 }
 
-// repair gives a group the right number of copies, on nodes that stay and have not been down for long.
+// repair gives a group the right number of copies, on nodes that stay. It replaces one that has long been useless.
 func (d *draft) repair(g int) {
 	want, size, to := d.next.Groups[g].Want, d.next.Size(g), d.emptiest(g)
 	bad := slices.IndexFunc(want, func(id CopyID) bool { return !d.next.stays(id.Node()) })
 	if bad < 0 {
-		bad = slices.IndexFunc(want, func(id CopyID) bool { return d.silence(id.Node()) >= d.rebuildAfter })
+		bad = slices.IndexFunc(want, func(id CopyID) bool { return d.useless(g, id) >= d.rebuildAfter })
 	}
 	switch {
 	case len(want) > size:

@@ -17,7 +17,8 @@ type Planner struct {
 	rebuildAfter time.Duration
 	nodes        map[NodeID]heard
 	nextHandOver time.Duration
-	resting      map[int]time.Duration // by group: until when its leader is left alone
+	resting      map[int]time.Duration   // by group: until when its leader is left alone
+	useful       map[place]time.Duration // when each wanted copy was last seen to be of use
 }
 
 // heard is what the Planner knows of a node.
@@ -31,7 +32,7 @@ type heard struct {
 	mark, earlier Report
 }
 
-// NewPlanner returns a Planner that gives up the copies of a node that has been down for rebuildAfter.
+// NewPlanner returns a Planner that gives up a copy that has been of no use for rebuildAfter.
 func NewPlanner(rebuildAfter time.Duration) *Planner {
 	return &Planner{rebuildAfter: max(rebuildAfter, downAfter), nodes: make(map[NodeID]heard), resting: make(map[int]time.Duration)}
 }
@@ -59,6 +60,7 @@ func (p *Planner) Observe(node NodeID, asked time.Duration, r Report) {
 // must make sure that t is still the newest Table.
 func (p *Planner) Step(now time.Duration, t *Table) (*Table, []Order) {
 	v := p.view(now, t)
+	v.noteUseful()
 	if next := v.nextTable(); next != nil {
 		return next, nil
 	}

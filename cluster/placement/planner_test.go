@@ -71,6 +71,23 @@ func TestMovesAreBounded(t *testing.T) {
 	w.checkEven()
 }
 
+// A node that answers but is of no use must not leave shards with two copies, while others could take the third.
+func TestUselessNode(t *testing.T) {
+	for _, life := range []string{
+		"break-disk n1",
+		"join n5, break-disk n5, run 10s, stop n1",
+		"stop n1, run 58s, join n5, run 3s, fill-disk n5",
+	} {
+		w := newWorld(t, 0, 4, 8)
+		for line := range strings.SplitSeq(life+", run 6m", ", ") {
+			w.do(line)
+		}
+		if held, _ := w.shares(); !slices.Equal(held[:4], []int{0, 8, 8, 8}) {
+			t.Errorf("%s: got copies %v, want all on n2, n3 and n4", life, held)
+		}
+	}
+}
+
 // Whatever happens, the world's checks hold, and the cluster comes to rest when it is left alone.
 func TestRandomLives(t *testing.T) {
 	verbs := []string{"join", "join", "remove", "stop", "start", "start", "new-planner"}

@@ -12,8 +12,9 @@ type Report struct {
 // Copy is the state of a node's part in a Raft group.
 type Copy struct {
 	ID      CopyID `json:"id"`
-	Lost    bool   `json:"lost,omitempty"`  // its files are gone
-	Unfit   bool   `json:"unfit,omitempty"` // it cannot write, and should not be given the leadership
+	Lost    bool   `json:"lost,omitempty"`    // its files are gone
+	Unfit   bool   `json:"unfit,omitempty"`   // it cannot write, and should not be given the leadership
+	Stopped bool   `json:"stopped,omitempty"` // it is Unfit, and does not even store entries
 	Term    uint64 `json:"term,omitempty"`
 	Applied uint64 `json:"applied,omitempty"` // index in the Raft log
 

@@ -30,6 +30,7 @@ type world struct {
 type modelNode struct {
 	id              NodeID
 	down, full, cut bool
+	broken          bool // its disk: the process answers, but opens no copy and stores nothing
 	table           *Table
 	copies          map[int]Copy
 }
@@ -81,7 +82,7 @@ func (w *world) learn(n *modelNode, t *Table) {
 	}
 	n.table = t
 	for g, group := range t.Groups {
-		if id, old := group.On(n.id), n.copies[g].ID; id != old {
+		if id, old := group.On(n.id), n.copies[g].ID; id != old && !n.broken {
 			if w.groups[g].includes(old) {
 				w.Fatalf("%sgroup %d: %s is deleted while Raft counts on it", &w.events, g, old)
 			}
@@ -98,7 +99,7 @@ func (w *world) exists(g int, id CopyID) bool {
 // replicate elects a leader if need be, commits an entry, and lets the copies catch up a little.
 func (w *world) replicate(g int) {
 	group := &w.groups[g]
-	away := func(id CopyID) bool { return !w.exists(g, id) || w.node(id.Node()).down }
+	away := func(id CopyID) bool { return !w.exists(g, id) || w.node(id.Node()).down || w.node(id.Node()).broken }
 	voting := slices.DeleteFunc(slices.Clone(group.Voters), away)
 	if group.Leads = 2*len(voting) > len(group.Voters); !group.Leads {
 		return
@@ -119,7 +120,7 @@ func (w *world) report(n *modelNode) Report {
 		if w.groups[g].Leads && w.groups[g].ID == c.ID {
 			c = w.groups[g]
 		}
-		c.Unfit = n.full
+		c.Unfit, c.Stopped = n.full || n.broken, n.broken
 		r.Copies[g] = c
 	}
 	return r
@@ -228,6 +229,8 @@ func (w *world) do(line string) {
 		}
 	case "fill-disk", "free-disk":
 		w.node(m.ID).full = verb == "fill-disk"
+	case "break-disk":
+		w.node(m.ID).broken = true
 	case "cut-link", "mend-link":
 		w.node(m.ID).cut = verb == "cut-link"
 	case "lose-shard-0":
