@@ -61,6 +61,7 @@ func TestBadPeers(t *testing.T) {
 		s.await(tt.want, func() any { return post(len(body), body) })
 	}
 	s.await("400 Bad", func() any { return post(-5, "") })
+	s.await("too large", func() any { return n2.Put(t.Context(), "large", make([]byte, 400<<10)) })
 	s.healthy(n1, 3)
 	s.shares(n3, n1, "unharmed")
 }

@@ -24,8 +24,16 @@ import (
 // Nodes call each other with JSON in HTTP POSTs, over this service of the links. Unknown fields are ignored.
 const service = "cluster"
 
+// Sizes in bytes.
 const (
-	maxMessage     = 4 * maxValueBytes
+	maxRequest = 256 << 10 // also of an entry in the meta group's log: Raft sends 64 of them in one frame
+	maxAnswer  = 1 << 20   // without a state
+	maxState   = 4 * maxValueBytes
+)
+
+var errTooLarge = fmt.Errorf("too large for the cluster, which takes %d KiB at a time", maxRequest>>10)
+
+const (
 	maxCallsOfPeer = 128 // at one time
 	callTimeout    = 5 * time.Second
 	askTimeout     = 1500 * time.Millisecond // for questions that a node answers from memory
@@ -170,7 +178,7 @@ func (c *Cluster) serveCall(w http.ResponseWriter, r *http.Request) {
 	}
 	defer c.calls.end(peer)
 	var req request
-	if err := decode(r.Body, &req); err != nil || req.From.ID.Name() != peer || !req.From.valid() {
+	if err := decode(r.Body, maxRequest, &req); err != nil || req.From.ID.Name() != peer || !req.From.valid() {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
@@ -192,6 +200,9 @@ func (c *Cluster) call(ctx context.Context, address string, req request) (a answ
 	if err != nil {
 		return a, err
 	}
+	if len(body) > maxRequest {
+		return answer{Error: newCallError(errTooLarge)}, errTooLarge
+	}
 	post, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/", bytes.NewReader(body))
 	if err != nil {
 		return a, err
@@ -202,7 +213,11 @@ func (c *Cluster) call(ctx context.Context, address string, req request) (a answ
 		return a, err
 	}
 	defer resp.Body.Close()
-	if err := decode(resp.Body, &a); err != nil || !a.From.valid() {
+	most := int64(maxAnswer)
+	if req.Op == opState || req.Op == opAdmit {
+		most = maxState
+	}
+	if err := decode(resp.Body, most, &a); err != nil || !a.From.valid() {
 		return answer{}, fmt.Errorf("%s gives no valid answer (%s)", address, resp.Status)
 	}
 	if req.To != "" && a.From.ID != req.To {
@@ -238,8 +253,8 @@ func (s sender) valid() bool {
 	return validID.MatchString(string(s.ID)) && link.ValidName(s.ID.Name()) && len(s.Address) < 300 && linkAddress(s.Address) != ""
 }
 
-func decode(r io.Reader, v any) error {
-	text, err := io.ReadAll(io.LimitReader(r, maxMessage))
+func decode(r io.Reader, most int64, v any) error {
+	text, err := io.ReadAll(io.LimitReader(r, most))
 	if err != nil {
 		return err
 	}

@@ -49,11 +49,32 @@ func TestLostDisks(t *testing.T) {
 
 	n3.end()
 	s.must(os.RemoveAll(replica.ShardDir(n3.cfg.Store.Dir, 1)))
+	s.must(os.RemoveAll(filepath.Join(replica.ShardDir(n3.cfg.Store.Dir, 0), "log"))) // as if that were one for people
 	n3 = s.start(n3.cfg)
 	s.healthy(n3, 3)
-	if now := n3.states.load(); now.Table.Groups[1].On(n3.self.ID) == now.First.Groups[1].On(n3.self.ID) {
-		t.Error("an empty copy has the ID of the lost one")
+	for g := range 2 {
+		if now := n3.states.load(); now.Table.Groups[g].On(n3.self.ID) == now.First.Groups[g].On(n3.self.ID) {
+			t.Errorf("shard %d: a copy that has forgotten its votes and entries has kept its ID", g)
+		}
 	}
+}
+
+// The original does not answer when its clone starts. Both would vote under one ID.
+func TestCloneStartsFirst(t *testing.T) {
+	s := newSite(t)
+	original, cloned := s.config(1, 2), s.config(4, 2)
+	cloned.Node = original.Node
+	table := placement.NewTable([]placement.Member{{ID: "n1/a", Address: s.address(1)}, {ID: "n2/a", Address: s.address(2)}}, 2)
+	for _, cfg := range []Config{original, cloned} {
+		d, err := openDirectory(cfg)
+		s.must(err)
+		d.ID = "n1/a"
+		s.must(errors.Join(d.saveState(&state{ID: "x", First: table, Table: table}), d.close()))
+	}
+	clone := s.start(cloned)
+	s.await("true", func() any { return clone.meta() != nil })
+	s.start(original)
+	s.fails(clone, "is a copy")
 }
 
 func TestAllAddressesChange(t *testing.T) {

@@ -35,7 +35,7 @@ func (c *Cluster) keepContact() {
 		c.greetAll(s)
 		c.stepAside()
 		if m, _ := s.Table.Named(c.cfg.Node); m.Address != c.self.Address {
-			_, _ = c.callLeader(c.ctx, request{Op: opMove, Joiner: c.sender()}) // the leader logs a refusal
+			c.beside(&c.contacting, c.self.ID, c.tellAddress)
 		}
 		up = c.logPresence(s.Table, up)
 		if n := len(s.Table.Members); n != size {
@@ -45,6 +45,16 @@ func (c *Cluster) keepContact() {
 			}
 		}
 	}
+}
+
+// tellAddress asks for this node's address to be put into the table. It ends a node that has a clone at the
+// listed one, because both would vote under one ID.
+func (c *Cluster) tellAddress() {
+	if err := c.checkClone(); err != nil {
+		c.fail(err)
+		return
+	}
+	_, _ = c.callLeader(c.ctx, request{Op: opMove, Joiner: c.sender()}) // the leader logs a refusal
 }
 
 // greetAll greets the other members. One may have a newer state, be back with an empty disk, or have been given

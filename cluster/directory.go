@@ -18,7 +18,10 @@ import (
 const (
 	recordFile   = "node.json"
 	recordFormat = 1
-	markFile     = "COPY" // in the directory of each copy; without it the copy counts as lost
+
+	// A copy without markFile counts as lost. It lies beside Raft's log and votes, which a copy must never
+	// forget: somebody may delete a directory named "log" to get space.
+	markFile = "log/COPY"
 )
 
 var (
@@ -162,7 +165,8 @@ func (d *directory) prepare(group int, id placement.CopyID) error {
 		}
 	}
 	if id != "" {
-		if err := errors.Join(os.MkdirAll(dir, 0o700), replaceFile(filepath.Join(dir, markFile), []byte(id+"\n"))); err != nil {
+		mark := filepath.Join(dir, markFile)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(mark), 0o700), replaceFile(mark, []byte(id+"\n")), syncDir(dir)); err != nil {
 			return err
 		}
 	}

@@ -48,11 +48,8 @@ func (c *Cluster) answerAsNewcomer(req request) (answer, error) {
 
 // join returns nil when the node is a member, and an error if it never will be.
 func (c *Cluster) join() error {
-	if s := c.states.load(); s != nil {
-		if m, _ := s.Table.Named(c.cfg.Node); m.Address != c.self.Address && c.runsElsewhere(c.ctx, m, c.run) {
-			return fmt.Errorf("%w: %s runs at %s, and this data directory is a copy of its own; use another --node and an empty directory", placement.ErrNameTaken, c.cfg.Node, m.Address)
-		}
-		return nil
+	if c.Formed() {
+		return c.checkClone()
 	}
 	for began := time.Now(); ; {
 		err := c.tryToJoin(time.Since(began))
@@ -68,6 +65,15 @@ func (c *Cluster) join() error {
 			return c.ctx.Err()
 		}
 	}
+}
+
+// checkClone returns an error if another process has this node's ID, and the address that the table has for it.
+func (c *Cluster) checkClone() error {
+	m, _ := c.states.load().Table.Named(c.cfg.Node)
+	if m.ID == c.self.ID && m.Address != c.self.Address && c.runsElsewhere(c.ctx, m, c.run) {
+		return fmt.Errorf("%w: %s runs at %s, and this data directory is a copy of its own; use another --node and an empty directory", placement.ErrNameTaken, c.cfg.Node, m.Address)
+	}
+	return nil
 }
 
 // runsElsewhere reports whether a member answers at its address, from another process than run.

@@ -33,7 +33,8 @@ type leadership struct {
 
 func (l *leadership) now() time.Duration { return time.Since(l.began) }
 func (l *leadership) lasts() bool {
-	return l.meta.State() == raft.Leader && l.meta.CurrentTerm() == l.term
+	s := l.meta.Status()
+	return s.Serving && s.Term == l.term
 }
 
 // lead runs the planner whenever this node leads the meta group.
@@ -101,6 +102,9 @@ func (l *leadership) commit(ctx context.Context, cmd command) error {
 	entry, err := json.Marshal(cmd)
 	if err != nil {
 		return err
+	}
+	if len(entry) > maxRequest {
+		return errTooLarge
 	}
 	var applied raft.ApplyFuture
 	err = l.meta.await(ctx, func() raft.Future {

@@ -62,15 +62,8 @@ func (m *metaGroup) HandOver(ctx context.Context, id string) error {
 }
 
 func (m *metaGroup) Status() replica.Status {
-	if err := m.Err(); err != nil {
-		return replica.Status{Trouble: err.Error()}
-	}
-	_, leader := m.LeaderWithID()
-	s := replica.Status{Leader: string(leader), Term: m.CurrentTerm(), LastIndex: m.LastIndex(), Applied: m.AppliedIndex()}
-	s.Serving = m.State() == raft.Leader && m.settledTerm.Load() == s.Term
-	for _, server := range m.GetConfiguration().Configuration().Servers {
-		s.Members = append(s.Members, replica.Member{ID: string(server.ID), Voter: server.Suffrage == raft.Voter})
-	}
+	s := m.Raft.Status()
+	s.Serving = s.Serving && m.settledTerm.Load() == s.Term
 	return s
 }
 

@@ -26,10 +26,10 @@ func (c *Cluster) report() placement.Report {
 func (lc *localCopy) reportLocked() placement.Copy {
 	if lc.group == nil {
 		lost := errors.Is(lc.err, errLost)
-		return placement.Copy{ID: lc.id, Lost: lost, Unfit: !lost}
+		return placement.Copy{ID: lc.id, Lost: lost, Unfit: !lost, Stopped: !lost}
 	}
 	s := lc.group.Status()
-	r := placement.Copy{ID: lc.id, Unfit: s.Trouble != "", Term: s.Term, Applied: s.Applied, Leads: s.Serving}
+	r := placement.Copy{ID: lc.id, Unfit: s.Trouble != "", Stopped: s.Stopped, Term: s.Term, Applied: s.Applied, Leads: s.Serving}
 	if _, meta := lc.group.(*metaGroup); !meta { // the planner verifies its own leadership
 		holds := lc.holds.Load()
 		r.Leads = r.Leads && holds != nil && (*holds)()

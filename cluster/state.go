@@ -103,7 +103,7 @@ func (ss *states) Snapshot() (raft.FSMSnapshot, error) { return ss.load(), nil }
 
 func (ss *states) Restore(r io.ReadCloser) error {
 	var s state
-	if err := decode(r, &s); err != nil {
+	if err := decode(r, maxState, &s); err != nil {
 		return err
 	}
 	return ss.accept(&s)
