@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -44,9 +45,20 @@ func (s source) imports() []string {
 
 var fset = token.NewFileSet()
 
-// sources returns every Go file below the root, except for hidden files and test data.
+// sources returns every Go file below the root, except for hidden files and test data. The tests share them.
 func sources(t *testing.T) []source {
 	t.Helper()
+	out, err := parseSources()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(out) < 20 {
+		t.Fatalf("got %d Go files, want the whole repository", len(out))
+	}
+	return out
+}
+
+var parseSources = sync.OnceValues(func() ([]source, error) {
 	var out []source
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -66,7 +78,7 @@ func sources(t *testing.T) []source {
 		if err != nil {
 			return err
 		}
-		file, err := parser.ParseFile(fset, path, text, parser.ParseComments)
+		file, err := parser.ParseFile(fset, path, text, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
@@ -74,14 +86,8 @@ func sources(t *testing.T) []source {
 		out = append(out, source{path: filepath.ToSlash(rel), text: text, ast: file})
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(out) < 20 {
-		t.Fatalf("got %d Go files, want the whole repository", len(out))
-	}
-	return out
-}
+	return out, err
+})
 
 // Every package has exactly one package comment. Without one the reader gets no help, and two may
 // contradict each other.
@@ -245,6 +251,9 @@ var (
 // ambiguous.
 func TestLabelsCarryVersion(t *testing.T) {
 	for _, s := range sources(t) {
+		if !label.Match(s.text) {
+			continue
+		}
 		text := lineBreak.ReplaceAll(s.text, []byte(" "))
 		for _, bare := range label.FindAll(versionedLabels.ReplaceAll(text, nil), -1) {
 			t.Errorf("%s: got %s without its version, want \"v3.1.1 [MQTT-…]\" or \"v5 [MQTT-…]\"", s.path, bare)
