@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -136,14 +138,25 @@ func (p *Process) end(signal os.Signal) error {
 	return nil
 }
 
-// FreePort returns a TCP port on which nobody listened a moment ago.
-func FreePort(ctx context.Context) (int, error) {
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
+// FreePort chooses among these ports. They are below those that the kernel gives to other sockets.
+const firstPort, portCount = 10_000, 20_000
+
+var (
+	portOffset = rand.Uint32N(portCount) // keeps processes apart
+	portsTried atomic.Uint32
+)
+
+// FreePort returns a TCP port on which nobody listened a moment ago, and another one each time. It is safe
+// for concurrent use.
+func FreePort(ctx context.Context) (port int, err error) {
+	for range 100 {
+		port = firstPort + int((portOffset+portsTried.Add(1))%portCount)
+		var ln net.Listener
+		if ln, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {
+			return port, ln.Close()
+		}
 	}
-	defer ln.Close()
-	return ln.Addr().(*net.TCPAddr).Port, nil
+	return 0, fmt.Errorf("find a free port: %w", err)
 }
 
 // tail keeps the last bytes written to it.
