@@ -20,6 +20,8 @@ const (
 	sources = 16
 	// patience is the maximum time for each step of an attempt.
 	patience = 2 * time.Second
+	// preparing is the same before the flood runs. The broker may still be busy with an earlier one.
+	preparing = 30 * time.Second
 	// longest is the maximum duration of a flood.
 	longest = 5 * time.Minute
 )
@@ -104,6 +106,9 @@ func (f *Flood) Run(ctx context.Context, attempts int64, d time.Duration) Outcom
 	return Outcome{Attempts: f.done.Load(), Failed: f.failed.Load(), Took: time.Since(began)}
 }
 
+// Attempts returns how many attempts have been made so far. It may be called during Run.
+func (f *Flood) Attempts() int64 { return f.done.Load() }
+
 func (f *Flood) try(n int64) {
 	err := f.spec.attempt(f, n)
 	if f.over() {
@@ -167,10 +172,10 @@ func (f *Flood) dial() (net.Conn, error) {
 	}
 	end := time.Now().Add(patience)
 	f.mu.Lock()
-	if f.ctx != nil {
-		if until, ok := f.ctx.Deadline(); ok && until.Before(end) {
-			end = until
-		}
+	if f.ctx == nil {
+		end = time.Now().Add(preparing)
+	} else if until, ok := f.ctx.Deadline(); ok && until.Before(end) {
+		end = until
 	}
 	f.mu.Unlock()
 	return c, c.SetDeadline(end)

@@ -41,6 +41,8 @@ func TestFloods(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, k := range floods.Kinds() {
+		// The handshakes of the last flood may have all places, so that this one could not even prepare.
+		n.await(t, "no TLS handshake", func(m usage) bool { return m.handshakes == 0 })
 		out, err := floodOnce(t, e, k, addrs[k.Scheme()])
 		if err != nil {
 			t.Fatalf("%s: the pairs have failed: %v", k, err)
@@ -64,7 +66,8 @@ func TestFloods(t *testing.T) {
 	})
 }
 
-// floodOnce continues a flood until there has been a period in which every pair got messages.
+// floodOnce continues a flood until it has made an attempt, and there has been a period in which every
+// pair got messages.
 func floodOnce(t *testing.T, e *bench.Established, k floods.Kind, addr string) (floods.Outcome, error) {
 	t.Helper()
 	f, err := floods.New(k, addr)
@@ -79,11 +82,11 @@ func floodOnce(t *testing.T, e *bench.Established, k floods.Kind, addr string) (
 	err = e.Pause("", time.Second)
 	for since := time.Now(); err == nil; {
 		var p bench.Phase
-		if p, err = e.Measure("", 300*time.Millisecond); p.Silent == 0 {
+		if p, err = e.Measure("", 300*time.Millisecond); p.Silent == 0 && f.Attempts() > 0 {
 			break
 		}
 		if time.Since(since) > deadline/2 {
-			t.Errorf("%s: got nothing for %d pairs, want messages for all", k, p.Silent)
+			t.Errorf("%s: got %d attempts and nothing for %d pairs, want messages for all", k, f.Attempts(), p.Silent)
 			break
 		}
 	}
@@ -92,7 +95,7 @@ func floodOnce(t *testing.T, e *bench.Established, k floods.Kind, addr string) (
 }
 
 // usage holds figures from a node's metrics.
-type usage struct{ connections, goroutines, memory float64 }
+type usage struct{ connections, handshakes, goroutines, memory float64 }
 
 func (n *node) measure(t *testing.T) (u usage) {
 	t.Helper()
@@ -108,6 +111,7 @@ func (n *node) measure(t *testing.T) (u usage) {
 	for line := range strings.Lines(string(text)) {
 		for name, to := range map[string]*float64{
 			"holdfast_connections": &u.connections, "go_goroutines": &u.goroutines, "process_resident_memory_bytes": &u.memory,
+			"holdfast_tls_handshakes_under_way": &u.handshakes,
 		} {
 			if value, ok := strings.CutPrefix(line, name+" "); ok {
 				if _, err := fmt.Sscan(value, to); err != nil {
