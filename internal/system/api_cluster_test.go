@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -30,11 +29,7 @@ type apiUser struct {
 
 func startAPICluster(t *testing.T, size int, args ...string) *apiUser {
 	t.Setenv("HOLDFAST_CLUSTER_SHARDS", "4")
-	var join []string
-	for i, first := 0, 10_000+rand.N(20_000); i < size; i++ { // below the ports that the kernel gives out
-		join = append(join, fmt.Sprint("127.0.0.1:", first+2*i))
-	}
-	u := &apiUser{t: t}
+	u, join := &apiUser{t: t}, clusterAddresses(size)
 	for i, address := range join {
 		u.nodes = append(u.nodes, startNode(t, append([]string{"--node", fmt.Sprint("n", i), "--cluster", address, "--join", strings.Join(join, ",")}, args...)...))
 		if i == 0 && size > 1 {

@@ -5,7 +5,6 @@ package system
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -20,13 +19,13 @@ func TestAnotherNodeTakesTheBridgeOver(t *testing.T) {
 	remote := startMosquitto(t)
 	var lineUp atomic.Bool
 	file := convertedBridge(t, bridgeLine(t, remote, &lineUp), "mqttv50")
-	first := 10_000 + rand.N(20_000) // a cluster cannot choose its ports; these are below those that the kernel gives out
-	join := fmt.Sprintf("127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", first, first+2, first+4)
+	join := clusterAddresses(3)
 	t.Setenv("HOLDFAST_CLUSTER_SHARDS", "3")
 	var nodes []*node
-	for i, address := range strings.Split(join, ",") {
-		nodes = append(nodes, startNode(t, "--config", file, "--node", fmt.Sprint("n", i), "--cluster", address, "--join", join))
+	for i, address := range join {
+		nodes = append(nodes, startNode(t, "--config", file, "--node", fmt.Sprint("n", i), "--cluster", address, "--join", strings.Join(join, ",")))
 	}
+	awaitHealth(t, nodes)
 	bridgeRunner(t, nodes)
 	var lines strings.Builder
 	for i := range 100 {

@@ -5,8 +5,8 @@ package system
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-mqtt/holdfast/bench/nodes"
@@ -16,15 +16,12 @@ import (
 func TestClientLibrariesInCluster(t *testing.T) {
 	t.Setenv("HOLDFAST_CLUSTER_SHARDS", "3")
 	t.Setenv("HOLDFAST_CLUSTER_TIMEOUT", "5s") // the programs do not reconnect, and compilers keep the machine busy
-	network := 1 + rand.IntN(250)
-	address := func(i int) string { return fmt.Sprintf("127.252.%d.%d:17946", network, i) }
+	join := clusterAddresses(3)
 	var all []*node
-	for i := 1; i <= 3; i++ {
-		all = append(all, startNode(t, "--node", fmt.Sprint("n", i), "--cluster", address(i), "--join", address(1)+","+address(2)+","+address(3)))
+	for i, address := range join {
+		all = append(all, startNode(t, "--node", fmt.Sprint("n", i), "--cluster", address, "--join", strings.Join(join, ",")))
 	}
-	for _, n := range all {
-		must(t, binary(t), "nodes", "--api", n.api, "--wait", "1m")
-	}
+	awaitHealth(t, all)
 	testLibraries(t, all...)
 }
 

@@ -21,7 +21,8 @@ func startBrowser(t *testing.T) context.Context {
 	if err != nil {
 		t.Fatal("chromium is missing: run 'make install-tools'")
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.WindowSize(390, 844))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.WindowSize(390, 844),
+		chromedp.WSURLReadTimeout(deadline))
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(cancel)
 	ctx, cancel = context.WithTimeout(ctx, 2*deadline)

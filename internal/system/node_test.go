@@ -6,18 +6,21 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/holdfast-mqtt/holdfast/bench/child"
 )
 
 // deadline limits each wait for a process. It is long enough for a loaded machine; no test needs
@@ -164,17 +167,38 @@ func (n *node) kill(t testing.TB) {
 	}
 }
 
-// startMosquitto runs Debian's broker on a free port and returns the port.
-func startMosquitto(t testing.TB) (port string) {
+// freePort returns a port for a program that cannot choose one itself.
+func freePort(t testing.TB) string {
 	t.Helper()
-	// mosquitto cannot choose a port itself. If another process takes this one first, the test
-	// fails.
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := child.FreePort(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, port, _ = net.SplitHostPort(ln.Addr().String())
-	_ = ln.Close()
+	return strconv.Itoa(port)
+}
+
+// clusterAddresses returns values of --cluster. A cluster cannot choose its ports, so each node gets a loopback
+// address of its own.
+func clusterAddresses(nodes int) (all []string) {
+	network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
+	for i := range nodes {
+		all = append(all, fmt.Sprint(network, i+1, ":17946"))
+	}
+	return all
+}
+
+// awaitHealth waits until each node says that all shards are served and no leader is about to move.
+func awaitHealth(t testing.TB, nodes []*node) {
+	t.Helper()
+	for _, n := range nodes {
+		must(t, binary(t), "nodes", "--api", n.api, "--wait", "1m")
+	}
+}
+
+// startMosquitto runs Debian's broker on a free port and returns the port.
+func startMosquitto(t testing.TB) (port string) {
+	t.Helper()
+	port = freePort(t)
 	conf := filepath.Join(t.TempDir(), "mosquitto.conf")
 	text := "listener " + port + " 127.0.0.1\nallow_anonymous true\npersistence false\nlog_dest stderr\n"
 	if err := os.WriteFile(conf, []byte(text), 0o644); err != nil {

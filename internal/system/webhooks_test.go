@@ -4,7 +4,6 @@ package system
 
 import (
 	"bufio"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,13 +23,7 @@ func TestWebhookManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := strings.TrimPrefix(free.Addr().String(), "127.0.0.1:")
-	free.Close()
-	dir := t.TempDir()
+	port, dir := freePort(t), t.TempDir()
 	var run [][2]string // commands and their output
 	for _, m := range webhookBlock.FindAllStringSubmatch(string(text), -1) {
 		if m[1] == "run" {
