@@ -26,6 +26,7 @@ type Broker struct {
 	resumer   *resumer
 	sweeper   *sweeper
 	wills     wills
+	consigned consignments
 	flash     flash
 	overflows overflows
 	missed    missed.Memory // refused publishes: see again.go
@@ -64,7 +65,7 @@ func New(cfg Config) *Broker {
 	b.resumer = newResumer(b.goOn)
 	b.sweeper = newSweeper(b)
 	b.census.ctx, b.census.cancel = context.WithCancel(context.Background())
-	b.wills.broker = b
+	b.wills.broker, b.consigned.broker = b, b
 	return b
 }
 
@@ -76,6 +77,7 @@ func (b *Broker) Close() {
 	b.sweeper.stop()
 	b.deadlines.stop()
 	b.wills.stop()
+	b.consigned.stop()
 	b.saveAll()
 	b.resumer.stop()
 	b.hooks.stop()

@@ -23,17 +23,17 @@ type Forward struct {
 
 	// Without any of the following three, the message is for the shards that have subscribers.
 	Inbox      string // it is only for the home of this Client Identifier
-	Group      string // it is only for one member of this Shared Subscription, in another shard
+	Group      string // it is only for one member of this Shared Subscription; in another shard unless Hops is 0
 	Everywhere bool   // it is for all shards
 
 	Retain bool   // the shard of its Topic Name must retain it before anybody gets it
 	Hops   uint8  // how many shards have handed it on within Group
 	Skip   uint64 // a bit for each shard that got it before the publish was refused
 
-	// Slot is not 0 for a QoS 2 publish that the client may repeat at the next leader of this shard. It stands
-	// for the Session and the Packet Identifier. The Router must then call Record before it sends anything.
+	// Slot is not 0 for a QoS 2 message that may be repeated at the next leader of this shard. It stands for the
+	// Session and the Packet Identifier, or the like. The Router must then call Record before it sends anything.
 	Slot uint64
-	// Recorded is what Record got when the client sent the message before; nil for a new message.
+	// Recorded is what Record got when the message was sent before; nil for a new message.
 	Recorded []uint64
 
 	app     *App
@@ -42,6 +42,7 @@ type Forward struct {
 	box     Mailbox    // keeps the receipt; 0 if none is stored
 	id      PacketID
 	print   uint64
+	stored  *consignment // nil unless this shard repeats the message by itself
 }
 
 // recordMark distinguishes the Router's numbers from mailboxes, in whose place a PartialReceipt holds them.
@@ -87,7 +88,11 @@ func (p *publishing) forward() Result {
 		}
 	}
 	p.forwarded = true
-	b.cfg.Router.Forward(f)
+	if f.Will && (m.QoS > 0 || f.Retain) {
+		b.consigned.add(f)
+	} else {
+		b.cfg.Router.Forward(f)
+	}
 	return Accepted
 }
 
@@ -105,9 +110,13 @@ func (f *Forward) keepOnce(p *publishing) {
 	}
 }
 
-// Record stores some numbers below 2^63 with the publisher's Session. They come back as Recorded, in any
-// order, when the client repeats the message. No lock may be held.
+// Record stores some numbers below 2^63 in this shard. They come back as Recorded, in any order, when the
+// message is repeated. No lock may be held.
 func (f *Forward) Record(numbers []uint64, c Commit) {
+	if f.stored != nil {
+		f.app.broker.consigned.record(f.stored, numbers, c)
+		return
+	}
 	f.app.broker.store.AddPartialReceipt(f.box, f.id, 0, f.remember(numbers), c)
 }
 
@@ -130,10 +139,10 @@ func (f *Forward) remember(numbers []uint64) PartialReceipt {
 func (f *Forward) Done(r Result, reached uint64) {
 	b, op := f.app.broker, f.op
 	switch {
+	case f.stored != nil:
+		b.consigned.done(f, r)
+		return
 	case op == nil:
-		if f.Group != "" && r != Accepted {
-			b.withScratch(func(sc *Scratch) { sc.drop(f.app, ConnectionID{App: f.App}, f.Message, DropSessionEnd) })
-		}
 		return
 	case f.Group != "" && r.OK():
 		r = Accepted // the message may have had other subscribers
@@ -151,11 +160,7 @@ func (f *Forward) Done(r Result, reached uint64) {
 const maxHops = 4
 
 // handAway gives a message to a member of its Shared Subscription in another shard, because this one has
-// none left. It returns false if there are no other shards. Otherwise op, which may be nil, gets the result.
-func (a *App) handAway(group string, m *Message, hops uint8, op *publishOp) bool {
-	r := a.broker.cfg.Router
-	if r != nil {
-		r.Forward(&Forward{App: a.name, Message: m.Keep(), Group: group, Hops: hops + 1, Attended: op != nil, app: a, op: op})
-	}
-	return r != nil
+// none left. op gets the result.
+func (a *App) handAway(group string, m *Message, hops uint8, op *publishOp) {
+	a.broker.cfg.Router.Forward(&Forward{App: a.name, Message: m.Keep(), Group: group, Hops: hops + 1, Attended: true, app: a, op: op})
 }

@@ -102,6 +102,7 @@ func (l *leftovers) settle(sc *Scratch) {
 		op.finish(Accepted)
 	}
 	if l.scan.box != 0 {
+		l.scan.save()
 		l.scan.run()
 	}
 	if l.will != nil {

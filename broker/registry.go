@@ -109,7 +109,7 @@ func (a *App) replace(sc *Scratch, old, s *Session) (left leftovers, ok bool) {
 		left.box = s.box.id
 		s.app.hold(int(s.box.count), int(s.box.bytes))
 		if left.scan.box != 0 { // s must not read its mailbox before that has finished
-			left.scan.heir = s
+			left.scan.ended = s.scanned
 			s.extra.scans++
 		}
 	} else {

@@ -35,6 +35,12 @@ func (b *Broker) Restore(progress func(records int)) error {
 	if err := b.restoreShares(); err != nil {
 		return err
 	}
+	if r.scans, err = b.storedScans(); err != nil {
+		return err
+	}
+	if err := b.consigned.restore(); err != nil {
+		return err
+	}
 	r.finish()
 	return nil
 }
@@ -51,6 +57,7 @@ type restorer struct {
 	wills  []*Session    // with a Will that is due later
 	ends   time.Duration // when the first sleeping Session expires; 0 means never
 	boxes  []restoredBox // of sleeping Sessions
+	scans  []sharedScan  // stored, and yet to run
 }
 
 type deadSession struct {
@@ -119,10 +126,11 @@ func (r *restorer) finish() {
 		})
 	}
 	for _, d := range r.dead {
-		if d.bury(b); d.rec.DropBefore == noSession { // its mailbox stays
+		if r.bury(d); d.rec.DropBefore == noSession { // its mailbox stays
 			r.shelve(b.App(d.key.App), d.rec)
 		}
 	}
+	r.scan()
 	if r.ends != 0 {
 		b.sweeper.expect(r.ends)
 	}
@@ -153,24 +161,44 @@ func (r *restorer) saveLost() {
 
 // bury publishes the Will of a Session that ended with the node, or while the node was down. Then
 // it deletes what no client will fetch.
-func (d *deadSession) bury(b *Broker) {
+func (r *restorer) bury(d deadSession) {
+	b := r.broker
 	a := b.App(d.key.App)
+	tx := b.store.Begin()
+	defer b.store.End(tx)
 	if d.rec.Will != nil {
 		b.withScratch(func(sc *Scratch) {
 			b.publishWillOf(sc, a, d.key.ClientID, d.rec.Will)
 		})
 	}
-	switch {
-	case d.rec.Mail: // the mailbox is kept for the device
-		d.rec.Will, d.rec.WillAt = nil, 0
-		b.orphan(d.rec)
-		b.store.SaveSession(d.key, d.rec, nil)
-	case subscriptions(d.rec.Subscriptions).shared():
-		b.store.DeleteSession(d.key, 0, nil)
-		sharedScan{
-			app: a, box: d.rec.Mailbox, after: ownedAfter(0, d.rec.DropBefore), until: math.MaxUint64, sent: d.rec.Sent, erase: true,
-		}.run()
-	default:
-		b.store.DeleteSession(d.key, d.rec.Mailbox, nil)
+	box := d.rec.Mailbox
+	if subscriptions(d.rec.Subscriptions).shared() {
+		c := sharedScan{app: a, box: box, after: ownedAfter(0, d.rec.DropBefore), until: math.MaxUint64, sent: d.rec.Sent, erase: !d.rec.Mail}
+		c.save()
+		r.scans, box = append(r.scans, c), 0
+	}
+	if !d.rec.Mail {
+		b.store.DeleteSession(d.key, box, nil)
+		return
+	}
+	d.rec.Will, d.rec.WillAt = nil, 0
+	b.orphan(d.rec)
+	b.store.SaveSession(d.key, d.rec, nil)
+}
+
+// scan runs the scans. It waits for each one whose mailbox stays: a client or another scan may soon read that.
+func (r *restorer) scan() {
+	for _, c := range r.scans {
+		if !c.erase {
+			ended := make(chan struct{})
+			c.ended = func() { close(ended) }
+			c.run()
+			<-ended
+		}
+	}
+	for _, c := range r.scans {
+		if c.erase {
+			c.run()
+		}
 	}
 }

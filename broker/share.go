@@ -104,7 +104,13 @@ func (a *App) handOn(sc *Scratch, it item) {
 		op = nil // it belongs to an earlier offer, whose publisher has been answered
 	}
 	it.seq, it.log, it.dup, it.released, it.unsafe, it.op = 0, 0, false, false, nil, nil
-	if it.group.Len() == 0 && a.handAway(groupFilter(it.group), it.msg, 0, op) {
+	switch {
+	case a.broker.cfg.Router == nil:
+	case op == nil: // members in other shards may be connected while those here are away
+		a.broker.consigned.add(&Forward{App: a.name, Message: it.msg, Group: groupFilter(it.group)})
+		return
+	case it.group.Len() == 0:
+		a.handAway(groupFilter(it.group), it.msg, 0, op)
 		return
 	}
 	p := publishing{sc: sc, Publish: Publish{App: a, Message: it.msg}, op: op, attended: op != nil}
@@ -120,89 +126,5 @@ func (a *App) handOn(sc *Scratch, it item) {
 	}
 	if p.op != nil { // if op is nil, the offer has made p.op, and nobody waits for it
 		p.op.finish(r)
-	}
-}
-
-// scanPage is how many entries are read at a time from the mailbox of an ended Session.
-const scanPage = 64
-
-// sharedScan searches the mailbox of an ended Session for messages of Shared Subscriptions, which
-// are owed to other members.
-type sharedScan struct {
-	app   *App
-	box   Mailbox  // 0 means none
-	after uint64   // entries up to this one have been dealt with
-	until uint64   // later entries belong to the mailbox's new owner
-	sent  uint64   // entries up to this one may have been sent to the client
-	erase bool     // the mailbox is deleted afterwards
-	heir  *Session // has the mailbox now; nil if nobody has
-}
-
-// ownedAfter returns the entry after which a mailbox may hold messages that its Session owes to
-// others. Entries up to loaded are in RAM. Entries before dropBefore were owed by an older Session.
-func ownedAfter(loaded, dropBefore uint64) uint64 {
-	if dropBefore == noSession {
-		return loaded
-	}
-	return max(loaded, max(dropBefore, 1)-1)
-}
-
-// scanned records that one scan of the mailbox has finished.
-func (s *Session) scanned() {
-	var heir *Session
-	s.app.broker.withScratch(func(sc *Scratch) {
-		s.mu.Lock()
-		s.extra.scans--
-		if heir = s.extra.heir; heir == nil && !s.in(ended) {
-			s.goOnWaiting(sc)
-		}
-		s.unlock(sc)
-	})
-	if heir != nil {
-		heir.scanned()
-	}
-}
-
-// run starts the scan. It does not block.
-func (c sharedScan) run() {
-	b := c.app.broker
-	b.store.Load(c.box, c.after, scanPage, pageBytes, func(es []Entry, more bool, err error) {
-		if err != nil {
-			b.cfg.Logger.Error("mailbox_unreadable", "mailbox", uint64(c.box), "error", err)
-		}
-		b.withScratch(func(sc *Scratch) {
-			for i := range es {
-				c.handOn(sc, &es[i])
-			}
-		})
-		switch {
-		case more && len(es) > 0 && es[len(es)-1].Seq < c.until:
-			c.after = es[len(es)-1].Seq
-			c.run()
-		case c.erase:
-			b.store.DeleteMailbox(c.box, nil)
-		case c.heir != nil:
-			c.heir.scanned()
-		}
-	})
-}
-
-func (c *sharedScan) handOn(sc *Scratch, e *Entry) {
-	// A QoS 2 message that was sent to this client must not go to another: v5 [MQTT-4.8.2-5].
-	if e.Group == "" || e.QoS == 2 && e.Seq <= c.sent || e.Seq > c.until {
-		return
-	}
-	if !c.erase { // whoever reads the mailbox hands on what is left: see pageRequest.add
-		st := c.app.broker.store
-		tx := st.Begin()
-		defer st.End(tx)
-		defer st.Remove(c.box, e.Seq, e.Message.Body)
-	}
-	if g := c.app.index.Group(e.Group); g != nil {
-		c.app.handOn(sc, item{msg: e.Message, group: g})
-		return
-	}
-	if !c.app.handAway(e.Group, e.Message, 0, nil) {
-		sc.drop(c.app, ConnectionID{App: c.app.name}, e.Message, DropSessionEnd)
 	}
 }

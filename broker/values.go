@@ -24,3 +24,25 @@ type Value struct {
 	Key   string
 	Value []byte
 }
+
+// eachValue calls f for the Broker's own values whose keys begin with prefix, in order. It reads page of them
+// at a time, and blocks. A Store that is no ValueStore has none.
+func (b *Broker) eachValue(prefix string, page int, f func(Value)) error {
+	st, more := b.store.(ValueStore)
+	for after := ""; more; {
+		var found []Value
+		w := newWaiter()
+		st.LoadValues("", prefix, after, page, func(vs []Value, further bool, err error) {
+			found, more = vs, further
+			w.Committed(err)
+		})
+		if err := w.wait(); err != nil {
+			return err
+		}
+		for _, v := range found {
+			after = v.Key
+			f(v)
+		}
+	}
+	return nil
+}

@@ -120,27 +120,17 @@ func (ws *waveShares) prune(st ValueStore, app string) {
 // restoreShares loads the shares of all Apps. It blocks. An entry whose share is damaged is for
 // everybody: some get the message twice, and nobody misses it.
 func (b *Broker) restoreShares() error {
-	st, more := b.store.(ValueStore)
-	for after := ""; more; {
-		var found []Value
-		w := newWaiter()
-		st.LoadValues("", sharePrefix, after, savePace, func(vs []Value, further bool, err error) {
-			found, more = vs, further
-			w.Committed(err)
-		})
-		if err := w.wait(); err != nil {
-			return fmt.Errorf("read for whom the broadcasts are: %w", err)
+	err := b.eachValue(sharePrefix, savePace, func(v Value) {
+		var place uint64
+		var of share
+		number, app, _ := strings.Cut(v.Key[len(sharePrefix):], "/")
+		if _, err := fmt.Sscan(number+" "+string(v.Value), &place, &of.from, &of.to); err == nil {
+			ws := &b.App(app).shares
+			ws.locked(func() { ws.setLocked(place, of) })
 		}
-		for _, v := range found {
-			after = v.Key
-			var place uint64
-			var of share
-			number, app, _ := strings.Cut(v.Key[len(sharePrefix):], "/")
-			if _, err := fmt.Sscan(number+" "+string(v.Value), &place, &of.from, &of.to); err == nil {
-				ws := &b.App(app).shares
-				ws.locked(func() { ws.setLocked(place, of) })
-			}
-		}
+	})
+	if err != nil {
+		return fmt.Errorf("read for whom the broadcasts are: %w", err)
 	}
 	return nil
 }

@@ -5,17 +5,18 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
 // turns counts the messages of Shared Subscriptions, by a hash of the group, so that shards take turns.
 type turns [1024]uint32
 
-// choose picks one shard for each group among all, which it reorders. If only is not "", it picks one for that
-// group alone, and not the shard self.
-func (t *turns) choose(all []members, only string, self int) (chosen []members) {
-	if only != "" {
-		all = slices.DeleteFunc(all, func(m members) bool { return m.group != only || m.shard == self })
+// choose picks one shard for each group among all, which it reorders. If f is only for one group, it picks one
+// for that alone, and not the shard self if that hands f on.
+func (t *turns) choose(all []members, f *broker.Forward, self int) (chosen []members) {
+	if f.Group != "" {
+		all = slices.DeleteFunc(all, func(m members) bool { return m.group != f.Group || m.shard == self && f.Hops > 0 })
 	}
 	slices.SortStableFunc(all, func(a, b members) int { return strings.Compare(a.group, b.group) })
 	for len(all) > 0 {

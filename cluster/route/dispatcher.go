@@ -171,7 +171,7 @@ func (d *dispatcher) begin(e *errand) {
 	if f.Recorded != nil {
 		e.recall(d.found.groups, len(d.lanes))
 	} else {
-		e.groups = d.turns.choose(d.found.groups, f.Group, d.shard)
+		e.groups = d.turns.choose(d.found.groups, f, d.shard)
 		if f.Message.QoS == 2 {
 			e.ticket = ticketMark | rand.Uint64N(ticketMark)
 		}

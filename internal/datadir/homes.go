@@ -76,6 +76,8 @@ func (h homes) nodeValue(key string, value []byte) shard.Set {
 		return h.of("$bridge:" + rest)
 	case kind == "n": // the number of receipts is that of no shard; they expire without it
 		return 0
+	case strings.HasPrefix(kind, "scan:"): // about a mailbox, which is in one of them
+		return shard.All(h.shards)
 	case kind == "q", kind == "webhooks", kind == "s" && !isForTopic(value): // each shard picks what is its own
 		return shard.All(h.shards)
 	case kind == "w", strings.HasPrefix(kind, "wave:"): // about a broadcast

@@ -1,0 +1,86 @@
+package broker_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/storage/memory"
+)
+
+// onePage is a Store that reads only the first page of a mailbox. It answers for further ones with err, or
+// never if that is nil.
+type onePage struct {
+	*memory.Store
+	err error
+}
+
+func (st onePage) Load(mb broker.Mailbox, after uint64, limit, maxBytes int, done func([]broker.Entry, bool, error)) {
+	st.Store.Load(mb, after, limit, maxBytes, func(es []broker.Entry, more bool, err error) {
+		if len(es) == 0 || string(es[0].Message.Payload) == "1" {
+			done(es, more, err)
+		} else if st.err != nil {
+			done(nil, false, st.err)
+		}
+	})
+}
+
+// leftover is more messages than a scan reads at once.
+const leftover = 200
+
+// leaveToGroup makes two members that are away. "a" expires in a minute, and has all messages of the group and some
+// for its device.
+func leaveToGroup(t *testing.T, st broker.Store, mail int) *testBroker {
+	r := newTestBroker(t, broker.Config{Store: st})
+	a, b, p := r.connect(t, "a", expiry(60)), r.connect(t, "b", expiry(never)), r.connect(t, "p")
+	a.subscribe("$share/g/t", 1)
+	a.detach()
+	p.publishAll("t", 1, 1, leftover, broker.Accepted)
+	p.publishAll("inbox/a", 1, 1, mail, broker.Accepted)
+	b.subscribe("$share/g/t", 1)
+	b.detach()
+	return r
+}
+
+// wantHandedOn starts a node on the disk of leaveToGroup.
+func wantHandedOn(t *testing.T, disk *memory.Store, mail int) {
+	t.Helper()
+	r := newTestBroker(t, broker.Config{Store: disk})
+	if err := r.Restore(nil); err != nil {
+		t.Fatal(err)
+	}
+	wantPayloads(t, "handed on", r.connect(t, "b", expiry(never)).receive(), 1, leftover)
+	wantPayloads(t, "mail", r.connect(t, "a", expiry(60)).receive(), 1, mail)
+	disk.LoadValues("", "", "", 10, func(vs []broker.Value, _ bool, _ error) {
+		if len(vs) > 0 {
+			t.Errorf("the Store keeps %q, want nothing", vs)
+		}
+	})
+}
+
+func TestScanGoesOnAfterARestart(t *testing.T) {
+	for mail := range 2 {
+		for _, err := range []error{nil, errors.New("bad sector")} {
+			synctest.Test(t, func(t *testing.T) {
+				disk := memory.New()
+				r := leaveToGroup(t, onePage{disk, err}, mail)
+				advance(2 * time.Minute)
+				r.Close()
+				wantHandedOn(t, disk, mail)
+			})
+		}
+	}
+}
+
+func TestMemberExpiresWhileTheNodeIsDown(t *testing.T) {
+	for mail := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			disk := memory.New()
+			leaveToGroup(t, disk, mail).Close()
+			advance(2 * time.Minute)
+			wantHandedOn(t, disk, mail)
+		})
+	}
+}
