@@ -44,7 +44,7 @@ func (b *Broker) Accept(sc *Scratch, in *Arrival) Result {
 	case in.Retain:
 		return p.conclude(p.retain())
 	case in.Note != nil:
-		return in.Note.accept(&p)
+		return in.Note.accept(&p, Pass)
 	}
 	return p.conclude(p.arrive())
 }

@@ -38,7 +38,13 @@ func missedKey(publisher *Session, topicName string) uint64 {
 
 // reached reports whether s got the message when it was published before. s.mu must be held.
 func (p *publishing) reached(s *Session, it *item) bool {
-	return p.again != nil && it.group == nil && !p.missedBy(s) || it.qos > 0 && len(p.had) > 0 && p.reachedBox(s.box.id)
+	return p.again != nil && it.group == nil && !p.missedBy(s) || it.qos > 0 && len(p.had) > 0 && p.storedFor(s, it)
+}
+
+// storedFor reports whether an earlier attempt has stored the message for s, in its mailbox or in the log
+// that it follows.
+func (p *publishing) storedFor(s *Session, it *item) bool {
+	return p.reachedBox(s.box.id) || it.group == nil && p.reachedBox(0) && s.followsLog()
 }
 
 // reachedBox reports whether a mailbox got the message when it was published before. 0 is the App's

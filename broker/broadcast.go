@@ -28,8 +28,11 @@ func (a *App) logSubscription(subs []Subscribe) *Subscribe {
 // broadcast adds a message to the log and offers it to the Sessions that are awake.
 func (p *publishing) broadcast() Result {
 	a := p.App
-	if p.reachedBox(0) {
-		return Accepted // it is in the log already, and Sessions that do not read the log have ended with the node
+	if p.reachedBox(0) { // it is in the log already, but Sessions that subscribe with a wildcard do not read that
+		if r := p.offerAll(p.Message, 0); !r.OK() {
+			return r
+		}
+		return Accepted
 	}
 	p.gave(0)
 	a.logMu.Lock() // all Sessions see broadcasts in the log's order

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/missed"
 )
 
-// Note is the receipt of a QoS 2 message in a shard that gets it from a Router. It is stored together with
-// the message, so that the next leader recognises a repetition. The Store must be a ValueStore.
+// Note is the receipt of a message in a shard, such as one with QoS 2 from a Router. It is stored together
+// with the message, so that the next leader recognises a repetition. The Store must be a ValueStore.
 //
 // Its parts are values under the App "", at "once:KEY/PART": the ticket (8 bytes), a number for the attempt
 // (8), and the mailboxes that have the message (8 each), all big endian. Part 0 without mailboxes means that
@@ -38,7 +38,7 @@ type receiptStore interface {
 
 func (n *Note) prefix() string { return "once:" + n.Key + "/" }
 
-// LoadNote finds out who has the message of n already. A Router calls it before Accept if the message may
+// LoadNote finds out who has the message of n already. Call it before Accept or Publish if the message may
 // be a repetition. done is called as that of Store.Load.
 func (b *Broker) LoadNote(n *Note, done func(error)) {
 	const maxParts = 256
@@ -68,7 +68,7 @@ func (n *Note) read(parts []Value) {
 }
 
 // accept offers the message of p to those who lack it, and stores n with it.
-func (n *Note) accept(p *publishing) Result {
+func (n *Note) accept(p *publishing, verdict Interception) Result {
 	if n.complete {
 		return Accepted
 	}
@@ -78,7 +78,7 @@ func (n *Note) accept(p *publishing) Result {
 	p.again = b.missed.Take(n.Ticket, func() uint64 { return n.Ticket }, true, true, b.deadlines.now())
 	op := p.waits()
 	op.finish(Accepted) // the call itself is still waited for
-	result := p.passOnce(Pass, noteStore{n})
+	result := p.passOnce(verdict, noteStore{n})
 	for _, who := range p.lack {
 		op.lack(who)
 	}

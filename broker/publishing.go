@@ -72,6 +72,9 @@ func (b *Broker) Publish(sc *Scratch, what *Publish) Result {
 	if h := sc.hooks; h != nil && len(h.interceptors) > 0 {
 		verdict = p.intercept(h)
 	}
+	if what.Note != nil {
+		return what.Note.accept(&p, verdict)
+	}
 	if p.box != 0 {
 		return p.conclude(p.passOnce(verdict, b.store))
 	}

@@ -201,3 +201,51 @@ func TestGroupMessageFailsWithTheStore(t *testing.T) {
 		}
 	})
 }
+
+// deafDisk never answers when a Session is to wake.
+type deafDisk struct{ *memory.Store }
+
+func (deafDisk) LoadSession(broker.SessionKey, func(*broker.SessionRecord, error)) {}
+
+// A Session that subscribes with a wildcard does not read the log of broadcasts. Here its leader dies
+// while the log has the message, and its mailbox has not.
+func TestBroadcastGoesOnAtTheNextLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := call.Open(call.Config{Shards: 1, Network: noNetwork{}, Leader: func(int) shard.Leader { return shard.Leader{} }, Log: slog.New(slog.DiscardHandler)})
+		defer x.Close()
+		lead := func(disk broker.ValueStore) (n *node, depose func()) {
+			n = startNode(t, disk, func(c *push.Config) { c.Shards = 1 })
+			ms, lost := make(call.Methods), new(atomic.Bool)
+			n.Offer(ms)
+			h := x.Host(shard.Tenure{Holds: func() bool { return !lost.Load() }}, ms)
+			return n, func() { lost.Store(true); h.Stop(); n.stop() }
+		}
+		disk := memory.New()
+		n, depose := lead(disk)
+		n.connect("exact", false, "broadcast/"+app).leave()
+		n.connect("wildcard", false, "broadcast/#").leave()
+		n.connect("both", false, "broadcast/"+app, "broadcast/#").leave()
+		depose()
+
+		_, depose = lead(deafDisk{disk})
+		outcome := make(chan push.Outcome)
+		go func() {
+			outcome <- (&shards{Gateway: push.NewGateway(push.Config{}, x), t: t}).send(`"to":{"broadcast":true}`)
+		}()
+		synctest.Wait()
+		depose()
+
+		n, depose = lead(disk)
+		defer depose()
+		if o := <-outcome; o.Fault != nil {
+			t.Fatalf("got %v, want no error", o.Fault)
+		}
+		for _, id := range []string{"exact", "wildcard", "both"} {
+			d := n.connect(id, false)
+			if got := d.take(); len(got) != 1 {
+				t.Errorf("%s: got %q, want the broadcast once", id, got)
+			}
+			d.leave()
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/cluster/call"
 )
@@ -57,6 +58,9 @@ func (p *part) sending(b *barrier, result *partOutcome, waits bool) *sendingPart
 	sp.to, sp.notBefore, sp.pull, sp.secret, sp.partial = p.To, timeOf(p.Due), p.Secret != "", p.Secret, p.Several
 	if p.Rate > 0 {
 		sp.pace = &pace{rate: p.Rate, window: p.Window, ttl: p.TTL, share: p.Share}
+	}
+	if sp.local && p.QoS > 0 {
+		sp.note = &broker.Note{Key: "push." + p.ID, Ticket: xxhash.Sum64String(p.ID), Keep: repeatable}
 	}
 	return sp
 }
@@ -146,6 +150,12 @@ func (s *Service) resume(ctx context.Context, sp *sendingPart) *Fault {
 	case o != nil && (o.Job || o.DueAt != 0):
 		sp.result.Answer = &Answer{ID: sp.id, Status: Scheduled}
 		return nil
+	case sp.note != nil:
+		loaded := make(written, 1)
+		if f := s.withBroker(func(b *broker.Broker) { b.LoadNote(sp.note, loaded.Committed) }); f != nil {
+			return f
+		}
+		return loaded.wait(ctx)
 	}
 	served := make(map[string]bool)
 	f = s.histories(ctx, sp.app, sp.id, "", func(device string, h *history) bool {
@@ -172,11 +182,6 @@ func (s *Service) beginPart(b *broker.Broker, sp *sendingPart) {
 		sg.barrier.add()
 		s.addOverview(pushKey{sg.app, sg.id}, s.overviewOf(sg), sg.barrier)
 	}
-	if sg.local && sg.message.QoS > 0 { // a broadcast has no receipts, so this is stored together with it
-		tx := s.cfg.Store.Begin()
-		defer s.cfg.Store.End(tx)
-		s.saveOutcome(sg, &partOutcome{Outcome: Outcome{Answer: &Answer{ID: sg.id, Status: Stored, Subscribers: new(true)}}})
-	}
 	if !sp.part.Quiet {
 		s.publish(b, sg)
 	}
@@ -185,7 +190,6 @@ func (s *Service) beginPart(b *broker.Broker, sp *sendingPart) {
 func (s *Service) concludePart(ctx context.Context, sp *sendingPart) {
 	sg, r := &sp.sending, sp.result
 	if s.conclude(ctx, sg); r.Answer == nil { // a repetition must not take it for done
-		s.forgetOutcome(sg.app, sg.id)
 		if len(sg.devices) == 1 {
 			s.cfg.Store.SetValue(sg.app, recipient{sg.app, sg.id, sg.devices[0]}.key(stepStored), nil, time.Time{}, nil)
 		}
@@ -206,10 +210,11 @@ func (s *Service) saveOutcome(sg *sending, o *partOutcome) {
 	s.cfg.Store.SetValue(sg.app, outcomeKey(sg.id), encode(o), s.cfg.Now().Add(repeatable), nil)
 }
 
-func (s *Service) forgetOutcome(app, id string) written {
-	gone := make(written, 1)
-	s.cfg.Store.SetValue(app, outcomeKey(id), nil, time.Time{}, gone)
-	return gone
+// flush tells when all earlier writes are on disk. The Store keeps the order, so any write will do.
+func (s *Service) flush(app string) written {
+	done := make(written, 1)
+	s.cfg.Store.SetValue(app, outcomeKey(""), nil, time.Time{}, done)
+	return done
 }
 
 // awaitParts is awaitDevices for parts.

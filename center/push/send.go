@@ -162,7 +162,8 @@ type sending struct {
 	barrier    *barrier
 	outcome    *Outcome
 	begun      bool
-	shelved    written // gets the result of storing the body; nil without the mode pull
+	shelved    written      // gets the result of storing the body; nil without the mode pull
+	note       *broker.Note // says who has a broadcast in a cluster, which has no receipts; else nil
 	deliveries []delivery
 	waits      bool   // the caller waits until the devices have the message
 	wait       *wait  // nil if nobody waits, or not for devices
@@ -302,7 +303,7 @@ func (s *Service) publish(b *broker.Broker, sg *sending) {
 		m := sg.message
 		m.ID, m.TopicName = id, topic
 		d.barrier = sg.barrier
-		if r := b.Send(&broker.Publish{App: app, Message: &m, Deferrer: d, Local: sg.local}); r != broker.Pending {
+		if r := b.Send(&broker.Publish{App: app, Message: &m, Deferrer: d, Local: sg.local, Note: sg.note}); r != broker.Pending {
 			d.result = r
 		}
 	}

@@ -69,8 +69,8 @@ func (s *Service) Offer(ms call.Methods) {
 	callJob.Serve(ms, s.orderJob)
 	callWithdraw.Serve(ms, func(ctx context.Context, q query) reply[Recalled] {
 		r := replyOf(s.Withdraw(ctx, q.App, q.Name))
-		if r.Value.Withdrawn > 0 { // the next leader must know. The Store keeps the order, so any write will do
-			r.Fault = s.forgetOutcome(q.App, "").wait(ctx)
+		if r.Value.Withdrawn > 0 { // the next leader must know
+			r.Fault = s.flush(q.App).wait(ctx)
 		}
 		return r
 	})
