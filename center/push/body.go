@@ -47,7 +47,8 @@ func bodyKey(id string) string { return "p/" + id }
 const fetchTopicLength = len(broker.FetchPrefix) + 2*ulid.EncodedSize
 
 // shelveBody stores the payload of sg, and puts a doorbell in its place. It does not block. No
-// doorbell may ring before sg.shelved says that the payload is on disk.
+// doorbell may ring before sg.shelved says that the payload is on disk. That of a job is left to storeJob:
+// it does not expire, so it must not be stored without the job.
 func (s *Service) shelveBody(sg *sending) {
 	m, from := &sg.message, s.cfg.Now()
 	if !sg.notBefore.IsZero() {
@@ -58,11 +59,13 @@ func (s *Service) shelveBody(sg *sending) {
 		life = min(life, m.Expires.Sub(from))
 	}
 	b := storedBody{Secret: cmp.Or(sg.secret, newSecret()), Payload: m.Payload, Properties: m.Properties, Life: life.Milliseconds()}
-	if sg.pace == nil {
+	if sg.shelved = make(written, 1); sg.pace != nil {
+		sg.jobBody = encode(&b)
+		sg.shelved.Committed(nil)
+	} else {
 		b.Expires = from.Add(life).UnixMilli()
+		s.cfg.Store.SetValue(sg.app, bodyKey(sg.id), encode(&b), timeOf(b.Expires), sg.shelved)
 	}
-	sg.shelved = make(written, 1)
-	s.cfg.Store.SetValue(sg.app, bodyKey(sg.id), encode(&b), timeOf(b.Expires), sg.shelved)
 
 	key, properties := sg.id+b.Secret, packet.ParseMessageProperties(m.Properties)
 	bell := doorbell{Key: key, Topic: broker.FetchPrefix + key, Path: "/pull/" + key, Size: len(m.Payload), ContentType: properties.ContentType}

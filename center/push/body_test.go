@@ -208,3 +208,23 @@ func TestPriority(t *testing.T) {
 		}
 	})
 }
+
+// The body of a job expires only when the job ends. Without a job it would stay forever.
+func TestBodyOfAJobIsNotStoredAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{Store: memory.New(), slow: make(chan struct{})}
+		n := startNode(t, d)
+		defer n.stop()
+		go n.try(`{"to":{"devices":["a","b"]},"payload":"x","mode":"pull","rate":1}`, 0)
+		synctest.Wait() // the first writes are on disk, and the node could die now
+		for _, prefix := range []string{"p/", "j/"} {
+			d.LoadValues(app, prefix, "", 1, func(vs []broker.Value, _ bool, _ error) {
+				if len(vs) == 0 {
+					t.Errorf("got no key with %s, want the body and the job", prefix)
+				}
+			})
+		}
+		close(d.slow)
+		synctest.Wait()
+	})
+}

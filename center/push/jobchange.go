@@ -223,6 +223,9 @@ func (s *Service) storeJob(sg *sending) {
 		sg.barrier.add()
 		store.SetValue(app, key, value, time.Time{}, sg)
 	}
+	if sg.jobBody != nil {
+		set(sg.app, bodyKey(sg.id), sg.jobBody)
+	}
 	slices.Sort(sg.devices)
 	part := 0
 	for names := range slices.Chunk(sg.devices, jobPage) {

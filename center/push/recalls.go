@@ -2,6 +2,7 @@ package push
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,7 +17,7 @@ import (
 // it. The zero value is empty.
 type recalls struct {
 	mu  sync.RWMutex
-	ids map[pushKey]struct{}
+	ids map[pushKey]int64 // when each was withdrawn, in ms since 1970; 0 if unknown
 }
 
 // maxRecalls is the largest number of broadcasts that are withdrawn and may still be stored.
@@ -38,16 +39,17 @@ func (s *Service) Recalled(app, id string) bool {
 	return is
 }
 
-// recalledUntil returns when a withdrawn broadcast is stored nowhere any more. It may have been sent for
-// later.
-func recalledUntil(id string, age time.Duration) time.Time {
-	return ulid.Time(ulid.MustParse(id).Time()).Add(maxAhead + age)
+// recalledUntil returns when a broadcast that was withdrawn at a time, in ms since 1970, is stored nowhere
+// any more. It may have been sent for later, or by a job that went on until then.
+func recalledUntil(id string, at int64, age time.Duration) time.Time {
+	return time.UnixMilli(max(at, ulid.Time(ulid.MustParse(id).Time()).Add(maxAhead).UnixMilli())).Add(age)
 }
 
 // withdrawBroadcast takes a broadcast back from all who were not sent it. It blocks until this is on
 // disk.
 func (s *Service) withdrawBroadcast(ctx context.Context, key pushKey) (*Recalled, error) {
-	if !s.recalls.add(key) {
+	now := s.cfg.Now().UnixMilli()
+	if !s.recalls.add(key, now) {
 		return nil, fault(Full, "", "%d broadcasts have been withdrawn lately, and no more can be", maxRecalls)
 	}
 	s.counts.saving.Lock()
@@ -61,7 +63,7 @@ func (s *Service) withdrawBroadcast(ctx context.Context, key pushKey) (*Recalled
 	}
 	s.counts.saving.Unlock()
 	done := make(written, 1)
-	s.cfg.Store.SetValue("", recallPrefix+key.id+"/"+key.app, []byte{}, recalledUntil(key.id, s.cfg.MailboxAge), done)
+	s.cfg.Store.SetValue("", recallPrefix+key.id+"/"+key.app, strconv.AppendInt(nil, now, 10), recalledUntil(key.id, now, s.cfg.MailboxAge), done)
 	if f := done.wait(ctx); f != nil {
 		return nil, f
 	}
@@ -72,7 +74,8 @@ func (s *Service) withdrawBroadcast(ctx context.Context, key pushKey) (*Recalled
 func (s *Service) loadRecalls() {
 	f := s.loadAll(context.Background(), "", recallPrefix, "", func(v broker.Value) bool {
 		if id, app, ok := strings.Cut(v.Key[len(recallPrefix):], "/"); ok && isID(id) {
-			s.recalls.add(pushKey{app, id})
+			at, _ := strconv.ParseInt(string(v.Value), 10, 64) // older releases have left the value empty
+			s.recalls.add(pushKey{app, id}, at)
 		}
 		return true
 	})
@@ -82,16 +85,16 @@ func (s *Service) loadRecalls() {
 }
 
 // add returns false if there are too many.
-func (rs *recalls) add(key pushKey) bool {
+func (rs *recalls) add(key pushKey, at int64) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if len(rs.ids) >= maxRecalls {
 		return false
 	}
 	if rs.ids == nil {
-		rs.ids = make(map[pushKey]struct{})
+		rs.ids = make(map[pushKey]int64)
 	}
-	rs.ids[key] = struct{}{}
+	rs.ids[key] = at
 	return true
 }
 
@@ -99,8 +102,8 @@ func (rs *recalls) add(key pushKey) bool {
 func (rs *recalls) forget(now time.Time, age time.Duration) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	for key := range rs.ids {
-		if !recalledUntil(key.id, age).After(now) {
+	for key, at := range rs.ids {
+		if !recalledUntil(key.id, at, age).After(now) {
 			delete(rs.ids, key)
 		}
 	}

@@ -67,3 +67,25 @@ func TestWithdrawBroadcast(t *testing.T) {
 		n.stop()
 	})
 }
+
+// A job may put its broadcast into the log long after it was made.
+func TestWithdrawalOfAnOldJobIsRemembered(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node) {
+		id := n.push(`{"to":{"broadcast":true},"payload":"x","rate":1,"not_before":"2000-01-02T00:00:00Z"}`).ID
+		if _, err := n.PauseJob(t.Context(), app, id); err != nil {
+			t.Fatal(err)
+		}
+		n.stop()
+		later := func(c *push.Config) { c.Now = func() time.Time { return time.Now().Add(60 * 24 * time.Hour) } }
+		n = startNode(t, n.disk, later)
+		if _, err := n.Withdraw(t.Context(), app, id); err != nil {
+			t.Fatal(err)
+		}
+		n.stop()
+		n = startNode(t, n.disk, later)
+		defer n.stop()
+		if time.Sleep(time.Minute); !n.Recalled(app, id+"+") {
+			t.Error("a minute after it was withdrawn, the broadcast is forgotten")
+		}
+	})
+}

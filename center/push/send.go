@@ -164,6 +164,7 @@ type sending struct {
 	begun      bool
 	shelved    written      // gets the result of storing the body; nil without the mode pull
 	note       *broker.Note // says who has a broadcast in a cluster, which has no receipts; else nil
+	jobBody    []byte       // the storedBody of a job with the mode pull; else nil
 	deliveries []delivery
 	waits      bool   // the caller waits until the devices have the message
 	wait       *wait  // nil if nobody waits, or not for devices
