@@ -108,7 +108,7 @@ func (s *Session) take(p *publishing, it *item) Result {
 // content of the mailbox is unknown, or if the mailbox is full and the message might have to be
 // refused.
 func (s *Session) offerAsleep(p *publishing, it *item) Result {
-	if s.outlived() {
+	if it.group == nil && s.outlived() { // a member may have expired since it was picked, and will hand the message on
 		return Accepted // the Session has expired, but is not removed yet
 	}
 	if it.qos == 0 {

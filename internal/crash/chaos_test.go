@@ -63,7 +63,7 @@ func chaosTopics() []topic {
 	return all
 }
 
-// chaosLoad is the mixed load at a pace that can last, with clients for broadcasts and retained messages.
+// chaosLoad is the mixed load at a pace that can last, with clients for broadcasts, the deserted group and retained messages.
 func chaosLoad(r *run, addresses []string) {
 	mixedLoad(r)
 	for _, away := range []time.Duration{time.Second, time.Minute} { // the second Session goes to sleep
@@ -72,6 +72,7 @@ func chaosLoad(r *run, addresses []string) {
 			temper: temper{stay: span{300 * ms, 2 * time.Second}, away: span{0, away}, leaves: []leave{leaveReset}},
 		})
 	}
+	r.add(&client{version: packet.V5, wishes: []wish{{filter: desertedGroup, qos: 1}}})
 	keeper := r.add(&client{version: packet.V5, temper: temper{burst: 2, window: 8}, wishes: []wish{{filter: "kept/own", qos: 1}}})
 	for i, t := range r.ledger.topics {
 		if t.retain {
@@ -94,7 +95,7 @@ func bindGroup(s *site, r *run) {
 	}
 }
 
-// prober makes short connections that test takeovers and retained messages.
+// prober makes short connections that test takeovers, retained messages and the end of Sessions.
 type prober struct {
 	ledger    *ledger
 	addresses []string
@@ -109,6 +110,9 @@ func (p *prober) start(ctx context.Context) (stop func()) {
 	for i := range 12 {
 		p.work.Go(func() { p.takeOver(ctx, fmt.Sprint("twin-", i)) })
 	}
+	for i := range 4 {
+		p.work.Go(func() { p.desert(ctx, fmt.Sprint("deserter-", i)) })
+	}
 	for i, t := range p.ledger.topics {
 		p.work.Go(func() {
 			for ; t.retain && ctx.Err() == nil; pause(ctx, 500*ms, nil) {
@@ -122,13 +126,18 @@ func (p *prober) start(ctx context.Context) (stop func()) {
 // connect returns a connection with a transient Session, or nil. Such a Session needs no Store, so only the
 // lease keeps a deposed leader from serving it.
 func (p *prober) connect(ctx context.Context, id string) *conn {
+	return p.connectWith(ctx, &packet.Connect{Version: packet.V311, ClientID: id, CleanStart: true})
+}
+
+// connectWith returns a connection that a node has accepted, or nil.
+func (p *prober) connectWith(ctx context.Context, connect *packet.Connect) *conn {
 	ctx, cancel := context.WithTimeout(ctx, probeWait)
 	defer cancel()
-	c, err := dial(ctx, p.addresses[rand.IntN(len(p.addresses))], packet.V311)
+	c, err := dial(ctx, p.addresses[rand.IntN(len(p.addresses))], connect.Version)
 	if err != nil {
 		return nil
 	}
-	_ = c.write(packet.AppendConnect(nil, &packet.Connect{Version: c.version, ClientID: id, CleanStart: true})) // an error shows in next
+	_ = c.write(packet.AppendConnect(nil, connect)) // an error shows in next
 	if f, err := c.next(ctx); err == nil {
 		if a, err := packet.DecodeConnAck(f, c.version); err == nil && a.Reason == packet.Success {
 			return c
@@ -158,6 +167,24 @@ func (p *prober) takeOver(ctx context.Context, id string) {
 	}
 	if last != nil {
 		last.close(false)
+	}
+}
+
+// desertedGroup has one member that stays, and so must get all messages in the end.
+const desertedGroup = "$share/deserted/crash/1/#"
+
+// desert joins desertedGroup again and again, acknowledges nothing, and leaves. Each Session expires, or ends
+// with the next Clean Start.
+func (p *prober) desert(ctx context.Context, id string) {
+	for ; ctx.Err() == nil; pause(ctx, rand.N(3*time.Second), nil) {
+		c := p.connectWith(ctx, &packet.Connect{Version: packet.V5, ClientID: id, CleanStart: true, HasSessionExpiry: true, SessionExpiry: 2})
+		if c == nil {
+			continue
+		}
+		join := &packet.Subscribe{PacketID: 1, Filters: []packet.Filter{{TopicFilter: desertedGroup, QoS: 1}}}
+		_ = c.write(packet.AppendSubscribe(nil, c.version, join)) // without the subscription it takes nothing
+		pause(ctx, rand.N(2*time.Second), nil)
+		c.close(false)
 	}
 }
 
