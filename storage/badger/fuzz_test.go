@@ -62,6 +62,7 @@ func FuzzEntry(f *testing.F) {
 	f.Add(c.appendMessage(appendEntryHead(nil, 0x1f, full), fullMessage()))
 	f.Add(appendReference(appendEntryHead(nil, entryReference|1, nil), 1<<40, 1000))
 	f.Add([]byte{entryExtended, extIDs, 0xff, 0xff, 0xff, 0xff, 0x0f})
+	f.Add([]byte{entryExtended | 1, extUrgent, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := decodeEntry(b)
 		if err != nil {
@@ -71,7 +72,7 @@ func FuzzEntry(f *testing.F) {
 			t.Errorf("parts: got %d identifiers, %d and %d bytes of %d", len(e.x.ids), len(e.x.group), len(e.rest), len(b))
 		}
 		x := &e.x
-		if x.log == 0 && len(x.ids) == 0 && x.group == "" {
+		if x.log == 0 && len(x.ids) == 0 && x.group == "" && !x.urgent {
 			x = nil
 		}
 		out := appendEntryHead(nil, e.flags&^byte(entryExtended), x)
