@@ -264,6 +264,7 @@ func FuzzJournal(f *testing.F) {
 	mark := []byte("12345678")
 	f.Add(appendRecord(nil, mark, 1, true, []change{{key: "k", write: write{value: []byte("v"), until: 7}}, {key: "k", write: write{deleted: true}}}))
 	f.Add(appendRecord(appendRecord(nil, mark, 1, false, nil), mark, 3, false, nil))
+	f.Add(appendChange(nil, &change{key: "k"}, recordFresh))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		last := uint64(0)
 		_, err := readJournal(b, mark, 0, func(r record) error {
@@ -284,6 +285,9 @@ func FuzzJournal(f *testing.F) {
 		r, ok := readRecord(again, mark, 0)
 		if !ok {
 			t.Fatal("a record that was written can't be read")
+		}
+		for i := range cs {
+			cs[i].fresh = false // only the batches of a Copy keep that
 		}
 		if got, err := decodeChanges(r.changes); err != nil || !reflect.DeepEqual(got, cs) {
 			t.Errorf("encoded and decoded: got %+v, %v, want %+v", got, err, cs)
