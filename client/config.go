@@ -73,8 +73,9 @@ type Config struct {
 	// The following are called on the Client's goroutines, possibly at the same time. They must
 	// return soon, and may call only Publish, SetNetwork and Status.
 
-	// OnConnect is called for each connection that a server has accepted.
-	OnConnect func(Status)
+	// OnConnect is called for each connection that a server has accepted. It gets the Client,
+	// because the first call can come before Dial or Start has returned.
+	OnConnect func(*Client, Status)
 	// OnError is told of each failed attempt, lost connection and other fault.
 	OnError func(error)
 	// OnUndelivered gets back a message that Publish has accepted and that will never be sent. The
@@ -95,7 +96,7 @@ func (c Config) withDefaults() Config {
 	c.QueueBytes = cmp.Or(c.QueueBytes, 16<<20)
 	c.MaxPacketSize = cmp.Or(c.MaxPacketSize, 16<<20)
 	if c.OnConnect == nil {
-		c.OnConnect = func(Status) {}
+		c.OnConnect = func(*Client, Status) {}
 	}
 	if c.OnError == nil {
 		c.OnError = func(error) {}

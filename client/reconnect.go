@@ -164,7 +164,7 @@ func (c *Client) serve(ctx context.Context, link *conn.Conn) error {
 			c.retry.clear()
 		}
 	})
-	c.cfg.OnConnect(c.Status())
+	c.cfg.OnConnect(c, c.Status())
 	var wg sync.WaitGroup
 	first := make(chan struct{})
 	wg.Go(func() { c.sendWishes(ctx, link, sync.OnceFunc(func() { close(first) })) })

@@ -127,6 +127,18 @@ func TestFreshCredentials(t *testing.T) {
 	})
 }
 
+func TestPublishOnConnect(t *testing.T) {
+	play(t, func(s *stage) {
+		s.cfg.OnConnect = func(c *Client, st Status) { s.publish(c, 0, "at "+st.Address) }
+		s.start()
+		for range 2 {
+			p := s.accept()
+			p.wantPublish("at mqtt://a:1883")
+			p.Reset()
+		}
+	})
+}
+
 func TestSilentTokenService(t *testing.T) {
 	play(t, func(s *stage) {
 		s.cfg.Credentials = func(ctx context.Context) (string, string, error) { <-ctx.Done(); return "", "", ctx.Err() }
