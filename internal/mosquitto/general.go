@@ -17,8 +17,7 @@ func (c *converter) general(s section) {
 	} else if o.value != "" {
 		c.Data = config.InMemory
 	}
-	size := config.Size(cmp.Or(c.number(s.get("max_packet_size")), c.number(s.get("message_size_limit"))))
-	set(c.Broker, "max_packet_size", size)
+	set(c.Broker, "max_packet_size", c.packetSize(s))
 	set(c.Broker, "max_inflight", c.number(s.get("max_inflight_messages")))
 	set(c.Broker, "max_keep_alive", c.seconds(s.get("max_keepalive")))
 	for _, o := range s.all("max_queued_messages", "max_queued_bytes") {
@@ -41,6 +40,20 @@ func (c *converter) general(s section) {
 		}
 		c.Broker["session_expiry_max"] = strconv.FormatUint(n*hours, 10) + "h"
 	}
+}
+
+// packetSize returns the lower of mosquitto's limits for packets and for payloads, or 0 if there is none.
+func (c *converter) packetSize(s section) config.Size {
+	const headroom, largest = 1 << 10, 1<<28 - 1
+	o := s.get("message_size_limit")
+	size := c.number(s.get("max_packet_size"))
+	if payload := c.number(o); payload > 0 {
+		c.note(o, "only whole packets are bounded here, so up to 1 KiB was added for topic and properties")
+		size = min(cmp.Or(size, largest), min(payload, largest)+headroom)
+	} else if o.value != "" && size == 0 {
+		c.note(o, "every packet has a bound here: see broker.max_packet_size")
+	}
+	return config.Size(size)
 }
 
 func (c *converter) seconds(o *option) time.Duration { return time.Duration(c.number(o)) * time.Second }
