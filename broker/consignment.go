@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,9 +21,7 @@ const (
 	consignmentPrefix = "send:"
 	consignmentPage   = 64 // so many are read at a time
 
-	resendPause = 10 * time.Second // before those that the Router has given up on are sent again
-	spaceWait   = time.Hour        // how long one for a group may be refused for want of space
-	willLife    = 5 * time.Minute  // an older Will is not sent again: it would hardly be true any more
+	willLife = 5 * time.Minute // an older Will is not sent again: it would hardly be true any more
 )
 
 // consignment is a Forward as it is stored.
@@ -48,6 +46,10 @@ type consignment struct {
 	Published  int64     `json:"published,omitempty"`
 	Publisher  string    `json:"publisher,omitempty"`
 	ID         string    `json:"id,omitempty"`
+
+	safe     atomic.Bool   // the Store has it as it is
+	outdated atomic.Bool   // it must not be stored any more: see outdate
+	refused  time.Duration // as in postponed
 }
 
 func consignmentKey(number uint64) string { return fmt.Sprintf("%s%016x", consignmentPrefix, number) }
@@ -56,13 +58,16 @@ func consignmentKey(number uint64) string { return fmt.Sprintf("%s%016x", consig
 // called.
 type consignments struct {
 	broker *Broker
+	later  resender
 
-	mu      sync.Mutex
-	failed  []uint64 // numbers of those that wait for resend. Their messages are only on disk
-	timer   Timer
-	stopped bool
-	running sync.WaitGroup
+	mu    sync.Mutex
+	wills map[retainer]*consignment // those that are to be retained
 }
+
+// retainer is a client that retains messages under a Topic Name.
+type retainer struct{ app, clientID, topicName string }
+
+func (c *consignment) retainer() retainer { return retainer{c.App, c.WillOf, c.TopicName} }
 
 // add stores f and gives it to the Router. If the Store refuses it, it travels all the same.
 func (cs *consignments) add(f *Forward) {
@@ -83,10 +88,52 @@ func (cs *consignments) save(c *consignment, done Commit) {
 		until = time.UnixMilli(c.Since).Add(willLife)
 	}
 	value, _ := json.Marshal(c) // it fails only for a time after the year 9999
-	cs.broker.store.(ValueStore).SetValue("", consignmentKey(c.Number), value, until, done)
+	cs.broker.store.(ValueStore).SetValue("", consignmentKey(c.Number), value, until, commitFunc(func(err error) {
+		if c.safe.Store(err == nil); done != nil {
+			done.Committed(err)
+		}
+	}))
+	if c.outdated.Load() {
+		cs.erase(c.Number, nil)
+	}
+}
+
+func (cs *consignments) erase(number uint64, done Commit) {
+	cs.broker.store.(ValueStore).SetValue("", consignmentKey(number), nil, time.Time{}, done)
+}
+
+// outdate records that a client retains a message. will is that message if it is a Will, else nil. An earlier Will
+// travels on, but is taken from the Store: the next leader would retain it in place of the newer message.
+func (cs *consignments) outdate(by retainer, will *consignment) {
+	cs.mu.Lock()
+	earlier := cs.wills[by]
+	if delete(cs.wills, by); will != nil {
+		if cs.wills == nil {
+			cs.wills = make(map[retainer]*consignment)
+		}
+		cs.wills[by] = will
+	}
+	cs.mu.Unlock()
+	if earlier != nil {
+		earlier.outdated.Store(true)
+		cs.erase(earlier.Number, nil)
+	}
+}
+
+// forget deletes a consignment that will not be sent again.
+func (cs *consignments) forget(c *consignment) {
+	cs.mu.Lock()
+	if cs.wills[c.retainer()] == c {
+		delete(cs.wills, c.retainer())
+	}
+	cs.mu.Unlock()
+	cs.erase(c.Number, nil)
 }
 
 func (cs *consignments) send(c *consignment) {
+	if c.ToRetain {
+		cs.outdate(c.retainer(), c)
+	}
 	f := &Forward{
 		App: c.App, Sender: c.WillOf, Will: c.Group == "", Group: c.Group, Inbox: c.Inbox, Everywhere: c.Everywhere, Retain: c.ToRetain,
 		Recorded: c.Recorded, app: cs.broker.App(c.App), stored: c,
@@ -101,88 +148,46 @@ func (cs *consignments) send(c *consignment) {
 	cs.broker.cfg.Router.Forward(f)
 }
 
-// record is Forward.Record for c. A full disk does not hold the message back.
-func (cs *consignments) record(c *consignment, numbers []uint64, done Commit) {
+// record is Forward.Record for c. A full disk does not hold the message back. But it must not keep c without
+// the numbers, or a repetition would count as a new message.
+func (cs *consignments) record(c *consignment, numbers []uint64, repeated bool, done Commit) {
 	c.Recorded = numbers
 	cs.save(c, commitFunc(func(err error) {
-		if errors.Is(err, ErrStoreFull) {
-			err = nil
+		switch {
+		case !errors.Is(err, ErrStoreFull):
+			done.Committed(err)
+		case repeated:
+			done.Committed(nil)
+		default:
+			cs.erase(c.Number, commitFunc(func(err error) {
+				c.safe.Store(false) // an earlier write may have ended after the refusal
+				done.Committed(err)
+			}))
 		}
-		done.Committed(err)
 	}))
 }
 
-// done is Forward.Done for a consignment. StoreFailed means that a shard is out of reach, or that this
-// leader has ended.
+// done is Forward.Done for a consignment. StoreFailed means that a shard is out of reach or cannot write, or
+// that this leader has ended.
 func (cs *consignments) done(f *Forward, r Result) {
-	b, c := cs.broker, f.stored
-	switch young := b.cfg.Clock.Now().Sub(time.UnixMilli(c.Since)) < spaceWait; {
-	case f.Will && r == StoreFailed:
-		return // only a next leader may send it again: here it could overtake what its client has published since
-	case f.Will, r == Accepted:
-	case r == StoreFailed, r == QuotaExceeded && young:
-		cs.postpone(c.Number)
+	switch {
+	case (r == StoreFailed || r == QuotaExceeded && !f.Will) && cs.postpone(f, r):
 		return
-	default:
-		b.withScratch(func(sc *Scratch) { sc.drop(f.app, ConnectionID{App: f.App}, f.Message, DropSessionEnd) })
+	case !f.Will && r != Accepted:
+		cs.broker.withScratch(func(sc *Scratch) { sc.drop(f.app, ConnectionID{App: f.App}, f.Message, DropSessionEnd) })
 	}
-	b.store.(ValueStore).SetValue("", consignmentKey(c.Number), nil, time.Time{}, nil)
+	cs.forget(f.stored)
 }
 
-// postpone makes resend try a consignment again.
-func (cs *consignments) postpone(number uint64) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	if cs.failed = append(cs.failed, number); len(cs.failed) == 1 && !cs.stopped {
-		cs.timer = cs.broker.cfg.Clock.AfterFunc(resendPause, cs.resend)
+// sendStored sends a value of the Store. It returns false if that is no consignment.
+func (cs *consignments) sendStored(value []byte, refused time.Duration) bool {
+	c := &consignment{refused: refused}
+	if json.Unmarshal(value, c) != nil {
+		return false
 	}
-}
-
-// resend reads the postponed consignments and sends them, oldest first. It blocks.
-func (cs *consignments) resend() {
-	cs.mu.Lock()
-	numbers := cs.failed
-	cs.failed = nil
-	cs.mu.Unlock()
-	slices.Sort(numbers)
-	for page := range slices.Chunk(numbers, consignmentPage) {
-		if !cs.enter() {
-			return
-		}
-		values := make([][]byte, len(page))
-		var reads sync.WaitGroup
-		for i, number := range page {
-			reads.Add(1)
-			cs.broker.store.(ValueStore).LoadValue("", consignmentKey(number), func(value []byte, err error) {
-				defer reads.Done()
-				if values[i] = value; err != nil { // the Store has logged it
-					cs.postpone(number)
-				}
-			})
-		}
-		reads.Wait()
-		for _, value := range values {
-			cs.sendStored(Value{Value: value})
-		}
-		cs.running.Done()
-	}
-}
-
-// enter reports whether the Broker is still open. Then the caller must call running.Done.
-func (cs *consignments) enter() bool {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	if !cs.stopped {
-		cs.running.Add(1)
-	}
-	return !cs.stopped
-}
-
-// sendStored sends a value of the Store. It is empty if the Store has failed to keep it.
-func (cs *consignments) sendStored(v Value) {
-	if c := new(consignment); json.Unmarshal(v.Value, c) == nil {
-		cs.send(c)
-	}
+	c.safe.Store(true)
+	cs.send(c)
+	return true
 }
 
 // restore sends what earlier leaders have left. It blocks while that is read.
@@ -190,18 +195,8 @@ func (cs *consignments) restore() error {
 	if cs.broker.cfg.Router == nil {
 		return nil
 	}
-	if err := cs.broker.eachValue(consignmentPrefix, consignmentPage, cs.sendStored); err != nil {
+	if err := cs.broker.eachValue(consignmentPrefix, consignmentPage, func(v Value) { cs.sendStored(v.Value, 0) }); err != nil {
 		return fmt.Errorf("read the messages for other shards: %w", err)
 	}
 	return nil
-}
-
-// stop waits until resend no longer uses the Broker. What is postponed stays for the next leader.
-func (cs *consignments) stop() {
-	cs.mu.Lock()
-	if cs.stopped = true; cs.timer != nil {
-		cs.timer.Stop()
-	}
-	cs.mu.Unlock()
-	cs.running.Wait()
 }

@@ -88,6 +88,9 @@ func (p *publishing) forward() Result {
 		}
 	}
 	p.forwarded = true
+	if f.Retain && f.FromClient {
+		b.consigned.outdate(retainer{f.App, f.Sender, name}, nil)
+	}
 	if f.Will && (m.QoS > 0 || f.Retain) {
 		b.consigned.add(f)
 	} else {
@@ -114,7 +117,7 @@ func (f *Forward) keepOnce(p *publishing) {
 // message is repeated. No lock may be held.
 func (f *Forward) Record(numbers []uint64, c Commit) {
 	if f.stored != nil {
-		f.app.broker.consigned.record(f.stored, numbers, c)
+		f.app.broker.consigned.record(f.stored, numbers, f.Recorded != nil, c)
 		return
 	}
 	f.app.broker.store.AddPartialReceipt(f.box, f.id, 0, f.remember(numbers), c)

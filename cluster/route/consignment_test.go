@@ -2,10 +2,12 @@ package route
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
 // replace gives shard n a new leader at node 2.
@@ -97,5 +99,61 @@ func TestLeftoversEndWithTheirGroup(t *testing.T) {
 		w.absentMember(4, 1)
 		pass(2 * time.Second)
 		w.wantNothingToSend(0)
+	})
+}
+
+// badValues is a disk that can be too full for values.
+type badValues struct {
+	*disk
+	full atomic.Bool
+}
+
+func (d *badValues) SetValue(app, key string, value []byte, until time.Time, c broker.Commit) {
+	if value == nil || !d.full.Load() {
+		d.disk.SetValue(app, key, value, until, c)
+	} else if c != nil {
+		go c.Committed(broker.ErrStoreFull)
+	}
+}
+
+// spoil gives shard 0, which must be empty, a leader with such a disk.
+func (w *world) spoil() *badValues {
+	w.depose(0)
+	w.terms++
+	h, d := new(testHome), &badValues{disk: w.stores[0]}
+	h.port = w.routers[0].Open(shard.Tenure{Term: w.terms, Holds: func() bool { return !h.lost.Load() }})
+	h.broker = broker.New(broker.Config{Store: d, Router: h.port})
+	h.port.Serve(h.broker)
+	w.homes[0] = h
+	pass(time.Second)
+	return d
+}
+
+func TestTicketThatTheDiskRefusesBringsNoDuplicate(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := w.spoil()
+		s := w.connect(1, "s").subscribe("t")
+		w.depose(2)
+		pass(2 * lease) // the Will is stored, and gets its ticket when the table is fresh again
+		w.die(0, "p", text("t", "gone", 2, false))
+		d.full.Store(true)
+		w.lose("1>0 messages", true)
+		w.lead(2, 2)
+		pass(time.Second)
+		s.has("gone")
+		w.replace(0)
+		s.has("gone")
+	})
+}
+
+func TestRepeatedWillDoesNotReplaceWhatItsClientRetainedSince(t *testing.T) {
+	inWorld(t, func(w *world) {
+		name := nameIn(2, "t")
+		w.connect(1, "s").subscribe(name)
+		w.lose("1>0 messages", true)
+		w.die(0, "p", text(name, "offline", 1, true))
+		w.connect(0, "p").send(broker.Publish{Message: text(name, "online", 0, true)}).is(t, broker.Accepted)
+		w.replace(0)
+		w.connect(2, "late").subscribe(name).has("online")
 	})
 }
