@@ -44,7 +44,10 @@ func (p *publishing) reached(s *Session, it *item) bool {
 // storedFor reports whether an earlier attempt has stored the message for s, in its mailbox or in the log
 // that it follows.
 func (p *publishing) storedFor(s *Session, it *item) bool {
-	return p.reachedBox(s.box.id) || it.group == nil && p.reachedBox(0) && s.followsLog()
+	if it.group != nil {
+		return s.persistent() && p.reachedBox(s.box.id)
+	}
+	return p.reachedBox(s.box.id) || p.reachedBox(0) && s.followsLog()
 }
 
 // reachedBox reports whether a mailbox got the message when it was published before. 0 is the App's

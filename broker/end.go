@@ -136,7 +136,10 @@ func (s *Session) retire(sc *Scratch) leftovers {
 	s.app.hold(-int(s.box.count), -int(s.box.bytes))
 	if !s.asleep() && s.behind() && s.subs.shared() {
 		r := &s.extra.reader
-		left.scan = sharedScan{app: s.app, box: s.box.id, after: ownedAfter(r.loaded, r.dropBefore), until: s.box.next - 1, sent: r.sent}
+		c := sharedScan{app: s.app, box: s.box.id, after: ownedAfter(r.loaded, r.dropBefore), until: s.box.next - 1, sent: r.sent}
+		if c.after < c.until { // an empty scan would have the key of the one before it
+			left.scan = c
+		}
 	}
 	s.subs = nil
 	s.app.usage.sessions.Add(-1)

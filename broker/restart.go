@@ -15,7 +15,7 @@ func (b *Broker) Restore(progress func(records int)) error {
 	if progress == nil {
 		progress = func(int) {}
 	}
-	r := restorer{broker: b, now: b.deadlines.wallNow()}
+	r := restorer{broker: b, now: b.deadlines.wallNow(), inherited: make(map[Mailbox]uint64)}
 	n := 0
 	note := func() {
 		if n++; n%restoreNotice == 0 {
@@ -38,6 +38,11 @@ func (b *Broker) Restore(progress func(records int)) error {
 	if r.scans, err = b.storedScans(); err != nil {
 		return err
 	}
+	for i, c := range r.scans { // bury does not know where a mailbox ends
+		if last, ok := r.inherited[c.box]; ok && c.until == math.MaxUint64 {
+			r.scans[i].shorten(last)
+		}
+	}
 	if err := b.consigned.restore(); err != nil {
 		return err
 	}
@@ -58,6 +63,8 @@ type restorer struct {
 	ends   time.Duration // when the first sleeping Session expires; 0 means never
 	boxes  []restoredBox // of sleeping Sessions
 	scans  []sharedScan  // stored, and yet to run
+
+	inherited map[Mailbox]uint64 // the last entry that was owed to an older Session
 }
 
 type deadSession struct {
@@ -72,6 +79,9 @@ type lostSession struct {
 
 // session processes one record.
 func (r *restorer) session(key SessionKey, rec *SessionRecord) {
+	if rec.DropBefore != 0 && rec.DropBefore != noSession {
+		r.inherited[rec.Mailbox] = rec.DropBefore - 1
+	}
 	if rec.Expiry == 0 || rec.outlived(r.now.UnixMilli()) {
 		r.dead = append(r.dead, deadSession{key, rec})
 		return

@@ -7,8 +7,8 @@ const sharedTries = 16
 // server.
 func (p *publishing) offerShared(g *group, it item) Result {
 	hasIt := func(m groupMember) bool {
-		mb, _ := m.Subscriber.who().(Mailbox)
-		return p.reachedBox(mb)
+		mb, persistent := m.Subscriber.who().(Mailbox)
+		return persistent && p.reachedBox(mb)
 	}
 	if len(p.had) > 0 && g.Any(hasIt) {
 		return Accepted
@@ -33,6 +33,9 @@ func (p *publishing) offerShared(g *group, it item) Result {
 		if s.in(ended) || s.outlived() { // since it was picked
 			s.mu.Unlock()
 			continue
+		}
+		if it.qos > 0 && s.in(online|lingering) && s.lasting() && s.extra != nil && !s.extra.safe() {
+			s.saveRecord(nil) // after a crash, a mailbox is scanned only if the record has the subscription
 		}
 		r := s.offerLocked(p, &it)
 		s.unlock(p.sc)

@@ -62,6 +62,16 @@ func (c *sharedScan) save() {
 	}
 }
 
+// shorten makes a stored scan end at an earlier entry.
+func (c *sharedScan) shorten(until uint64) {
+	st := c.app.broker.store.(ValueStore)
+	tx := st.Begin()
+	defer st.End(tx)
+	st.SetValue("", c.key(), nil, time.Time{}, nil)
+	c.until = until
+	c.save()
+}
+
 // storedScans returns the scans that had not finished when the node went down. It blocks.
 func (b *Broker) storedScans() (all []sharedScan, err error) {
 	err = b.eachValue(scanPrefix, savePace, func(v Value) {

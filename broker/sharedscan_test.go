@@ -84,3 +84,63 @@ func TestMemberExpiresWhileTheNodeIsDown(t *testing.T) {
 		})
 	}
 }
+
+func restored(t *testing.T, st broker.Store) *testBroker {
+	t.Helper()
+	r := newTestBroker(t, broker.Config{Store: st})
+	if err := r.Restore(nil); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestScanOutlivesTheNextSessionOfItsMailbox(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := memory.New()
+		r := leaveToGroup(t, onePage{Store: disk}, 1)
+		heir := r.connect(t, "a", clean)
+		heir.subscribe("$share/g/t", 1)
+		heir.detach()
+		r.Close()
+		wantHandedOn(t, disk, 1)
+	})
+}
+
+func TestResumedScanSparesTheNextSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := memory.New()
+		leaveToGroup(t, disk, 1).Close()
+		advance(2 * time.Minute)
+		r := restored(t, onePage{disk, errors.New("bad sector")})
+		a := r.dial(t, "a", expiry(never))
+		a.subscribe("$share/other/u", 2)
+		a.detach()
+		r.connect(t, "p").publishAll("u", 2, 2, 3, broker.Accepted)
+		c := r.connect(t, "c", expiry(never))
+		c.subscribe("$share/other/u", 2)
+		c.detach()
+		r.Close()
+
+		r = restored(t, disk)
+		wantPayloads(t, "taken from a living member", r.connect(t, "c", expiry(never)).link.take(), 1, 0)
+		wantPayloads(t, "handed on", r.connect(t, "b", expiry(never)).receive(), 1, leftover)
+	})
+}
+
+// A subscription stays in force if the Store refuses it.
+func TestMemberWhoseSubscriptionWasRefusedHandsOnAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &moodyDisk{Store: memory.New()}
+		r := newTestBroker(t, broker.Config{Store: disk})
+		a, b := r.connect(t, "a", expiry(60)), r.connect(t, "b", expiry(never))
+		disk.full.Store(true)
+		a.subscribe("$share/g/t", 1)
+		disk.full.Store(false)
+		r.connect(t, "p").publishAll("t", 1, 1, 3, broker.Accepted)
+		b.subscribe("$share/g/t", 1)
+
+		r = restored(t, disk)
+		advance(2 * time.Minute)
+		wantPayloads(t, "handed on", r.connect(t, "b", expiry(never)).receive(), 1, 3)
+	})
+}
