@@ -73,6 +73,7 @@ type appended struct {
 	will    *keptWill // kept if the write fails; nil unless it is a Will
 	mail    bool      // it was addressed to the device
 	qos2    bool      // the Session waits for the write
+	shared  bool      // it came through a Shared Subscription, while the client was connected
 	release bool      // see noteReceived
 	state   atomic.Uint32
 }
@@ -107,9 +108,22 @@ func (a *appended) Committed(err error) {
 	if a.logs != nil {
 		a.logs.Add(-1)
 	}
-	if a.op != nil {
+	if a.op != nil && (err != nil || !a.awaitHandOn()) {
 		a.op.Committed(err)
 	}
+}
+
+// awaitHandOn reports whether the Session may have ended, and handed the message on. That can cancel the Append.
+// So the publisher then waits for all that has been written since.
+func (a *appended) awaitHandOn() bool {
+	if !a.shared || a.session.epoch.Load() != 0 {
+		return false
+	}
+	st, ok := a.session.app.broker.store.(ValueStore)
+	if ok {
+		st.SetValue("", scanPrefix, nil, time.Time{}, a.op) // the Store keeps the order, so any write will do
+	}
+	return ok
 }
 
 // appendMailbox gives k the next place in the mailbox. op is told when the entry is on disk.
@@ -131,7 +145,7 @@ func (s *Session) appendMailbox(sc *Scratch, k *item, op *publishOp) {
 		Seq: k.seq, Log: k.log, Message: k.msg, QoS: k.qos, Retain: k.retain, Addressed: k.addressed, Urgent: k.urgent(), SubscriptionIDs: k.ids,
 	}
 	if k.group != nil {
-		e.Group = groupFilter(k.group)
+		e.Group, a.shared = groupFilter(k.group), s.in(online)
 	}
 	if k.log != 0 {
 		a.logs = &s.more().logs
