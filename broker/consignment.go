@@ -15,7 +15,7 @@ import (
 // sends all that are left.
 //
 // A consignment is a value of the Store under the App "": the key is "send:" and its number in 16 hexadecimal
-// digits, the value is JSON.
+// digits, the value is JSON. Package badger knows this prefix and that of scans: see its isLeftover.
 
 const (
 	consignmentPrefix = "send:"

@@ -2,6 +2,7 @@ package badger
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
@@ -28,7 +29,18 @@ func (s *Store) SetValue(app, key string, value []byte, until time.Time, c broke
 	if !until.IsZero() {
 		o.x.until = s.clock.encode(until)/1000 + 1
 	}
-	s.q.push(&o, true)
+	s.q.push(&o, !s.handsOver() || !isLeftover(app, key, until))
+}
+
+// handsOver reports whether the Store leads a shard that is about to move, because only this disk is full.
+func (s *Store) handsOver() bool {
+	return s.leads != nil && s.space.left() != plenty && !s.leads.log.Full()
+}
+
+// isLeftover reports whether a value is one that the broker writes in place of the record or the entries of an
+// ended Session. If only their deletion were taken, the next leader would lack acknowledged messages.
+func isLeftover(app, key string, until time.Time) bool {
+	return app == "" && until.IsZero() && (strings.HasPrefix(key, "scan:") || strings.HasPrefix(key, "send:"))
 }
 
 // LoadValue implements broker.ValueStore. If the value is in the journal only, it is read from there,
