@@ -40,6 +40,7 @@ func TestChaos(t *testing.T) {
 	faults := s.rage(rand.New(rand.NewPCG(r.seed, 1<<32)), time.Duration(minutes)*time.Minute)
 	s.awaitHealth()
 	stopProbes()
+	p.dismiss(t.Context())
 	r.drain(t.Context(), 2*patience)
 	r.stop()
 	r.wg.Wait()
@@ -110,8 +111,8 @@ func (p *prober) start(ctx context.Context) (stop func()) {
 	for i := range 12 {
 		p.work.Go(func() { p.takeOver(ctx, fmt.Sprint("twin-", i)) })
 	}
-	for i := range 4 {
-		p.work.Go(func() { p.desert(ctx, fmt.Sprint("deserter-", i)) })
+	for i := range deserters {
+		p.work.Go(func() { p.desert(ctx, deserterID(i)) })
 	}
 	for i, t := range p.ledger.topics {
 		p.work.Go(func() {
@@ -172,6 +173,23 @@ func (p *prober) takeOver(ctx context.Context, id string) {
 
 // desertedGroup has one member that stays, and so must get all messages in the end.
 const desertedGroup = "$share/deserted/crash/1/#"
+
+const deserters = 4
+
+func deserterID(i int) string { return fmt.Sprint("deserter-", i) }
+
+// dismiss ends the last Session of each deserter. One that a new leader has restored would keep its messages
+// until the first sweep, and longer if a clock was ahead when its client left.
+func (p *prober) dismiss(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for i := 0; i < deserters && ctx.Err() == nil; pause(ctx, 20*ms, nil) {
+		if c := p.connect(ctx, deserterID(i)); c != nil {
+			c.close(false)
+			i++
+		}
+	}
+}
 
 // desert joins desertedGroup again and again, acknowledges nothing, and leaves. Each Session expires, or ends
 // with the next Clean Start.
