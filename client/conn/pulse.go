@@ -130,7 +130,10 @@ func (p *pulse) step(now time.Time, interval time.Duration) (ping bool, next tim
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.reading {
-		p.heard, p.asked, p.pongBy = now, time.Time{}, time.Time{}
+		p.heard, p.pongBy = now, time.Time{}
+		if !p.asked.IsZero() { // what is being read came before the request
+			p.asked = now
+		}
 		if !p.owed.IsZero() {
 			p.owed = now
 		}
