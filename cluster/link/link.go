@@ -177,6 +177,14 @@ func (c *conn) Peer() string { return c.peer }
 // Version returns the newest version that both nodes speak.
 func (c *conn) Version() int { return c.version }
 
+// AllowPauses keeps the connection while the peer does not read, for longer than cutTimeout, too. The caller
+// must set deadlines for its writes.
+func (c *conn) AllowPauses() {
+	if raw, err := c.socket.(*net.TCPConn).SyscallConn(); err == nil {
+		_ = setSilence(raw, 0) // Write reports a closed socket
+	}
+}
+
 // Close sends no TLS alert, because that would wait for a peer that does not read.
 func (c *conn) Close() error {
 	c.network.mu.Lock()

@@ -151,7 +151,7 @@ func (m *member) sendBackup(ctx context.Context, c *conn) error {
 		return err
 	}
 	c.limit = m.cfg.Timeout
-	stream := streamWriter{c: c}
+	stream := c.stream(nil)
 	w := lateWriter{stream, sync.OnceValue(func() error {
 		c.limit = streamPatience
 		return steps(c.idle, next)

@@ -106,6 +106,14 @@ type streamWriter struct {
 	pace func(bytes int) bool // if not nil, waits before each frame; false ends the stream
 }
 
+// stream begins a stream. Its reader may pause for c.limit, which is longer than links allow by themselves.
+func (c *conn) stream(pace func(bytes int) bool) streamWriter {
+	if link, ok := c.socket.(interface{ AllowPauses() }); ok {
+		link.AllowPauses()
+	}
+	return streamWriter{c, pace}
+}
+
 // Write implements io.Writer.
 func (w streamWriter) Write(b []byte) (n int, err error) {
 	for p := range slices.Chunk(b, streamPiece) {

@@ -176,7 +176,7 @@ func (t *transport) stream(ctx context.Context, id raft.ServerID, q *raft.Instal
 	if err := c.send(appendRequest(c.frame(), kindSnapshot, t.r.note(0), q)); err != nil {
 		return err
 	}
-	w := streamWriter{c, func(n int) bool { return t.r.host.rate.wait(ctx, n) }}
+	w := c.stream(func(n int) bool { return t.r.host.rate.wait(ctx, n) })
 	if err := write(w); err != nil {
 		return err
 	}
