@@ -98,7 +98,7 @@ func TestWaitingSaysWhy(t *testing.T) {
 	n1 := s.start(s.config(1, 1, 2))
 	s.must(replaceFile(n1.dir.path(restoredFile), []byte(`{"k":"a2V5"}`)))
 	advice := func() any { return n1.Status(t.Context()).Advice }
-	s.await("no answer from "+s.address(2), advice)
+	s.await("no answer from "+s.address(2)+" (nothing listens", advice)
 	for want, spoil := range map[string]func(*Config){
 		"both named n1":       func(c *Config) { c.Node = "n1" },
 		"check cluster.name":  func(c *Config) { c.Name = "other" },

@@ -29,11 +29,12 @@ type raftGroup interface {
 
 // localCopy is this node's part in a group.
 type localCopy struct {
-	id     placement.CopyID
-	group  raftGroup // nil if it could not be opened
-	err    error     // why not
-	opened time.Time
-	holds  atomic.Pointer[func() bool] // of its Tenure, if it has one
+	id      placement.CopyID
+	group   raftGroup // nil if it could not be opened
+	err     error     // why not
+	opened  time.Time
+	holds   atomic.Pointer[func() bool] // of its Tenure, if it has one
+	leaving atomic.Bool                 // it is closed in order to be deleted, which is no trouble
 
 	mu      sync.Mutex // guards the rest
 	orders  uint64     // how many it has taken
@@ -80,6 +81,9 @@ func (c *Cluster) keepCopy(g int, serve shard.ServeFunc) error {
 	if old := c.copies[g].Load(); old != nil && old.group != nil {
 		if meta, ok := old.group.(*metaGroup); old.id == id && (!ok || !meta.mustReopen()) {
 			return c.bootstrap(g, old)
+		}
+		if id == "" {
+			old.leaving.Store(true)
 		}
 		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 		defer cancel()

@@ -5,9 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/link"
@@ -102,7 +104,7 @@ func (c *Cluster) tryToJoin(waited time.Duration) error {
 	seeds := make(map[string]placement.Seed)
 	for i, a := range answers {
 		if a.From.Cluster == "" {
-			seeds[addresses[i]] = placement.Seed{Member: a.From.Member, Sees: a.Sees}
+			seeds[addresses[i]] = placement.Seed{Member: a.From.Member, Sees: a.Sees, Why: whySilent(addresses[i], errs[i])}
 		} else if err = c.joinThrough(addresses[i]); err == nil || errors.Is(err, placement.ErrNameTaken) {
 			return err
 		}
@@ -114,6 +116,17 @@ func (c *Cluster) tryToJoin(waited time.Duration) error {
 		return refusal
 	}
 	return c.found(seeds, waited)
+}
+
+// whySilent explains the error of a call, in words that are the same for each attempt.
+func whySilent(address string, err error) string {
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		return "the name does not resolve"
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return "nothing listens for links at " + linkAddress(address)
+	}
+	return ""
 }
 
 // joinThrough enters the cluster of the node at address.

@@ -79,7 +79,7 @@ func (c *Cluster) stepAside() {
 		s := lc.group.Status()
 		var heirs []string
 		for _, m := range s.Members {
-			if s.Serving && m.Voter && (m.CaughtUp || g == c.cfg.Shards) && c.reach.mayLead(placement.CopyID(m.ID).Node()) {
+			if s.Serving && m.Voter && m.CaughtUp && c.reach.mayLead(placement.CopyID(m.ID).Node()) {
 				heirs = append(heirs, m.ID)
 			}
 		}

@@ -56,7 +56,7 @@ func (c *Cluster) localStatus() overview.Local {
 		o := overview.LocalCopy{Copy: reported}
 		if lc := c.copies[g].Load(); lc != nil && lc.group == nil {
 			o.Trouble = lc.err.Error()
-		} else if lc != nil {
+		} else if lc != nil && !lc.leaving.Load() {
 			s := lc.group.Status()
 			o.Trouble, o.Refused, o.LastSync = s.Trouble, s.Refused, s.LastSync.UTC().Truncate(time.Millisecond)
 			for _, m := range s.Members {

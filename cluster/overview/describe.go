@@ -28,7 +28,12 @@ func Of(cluster, node string, t *placement.Table, locals map[placement.NodeID]Lo
 		n := Node{Name: m.ID.Name(), Address: m.Address, State: Up, Leaving: m.Leaving, Version: local.Release, Leads: []int{}}
 		if !up {
 			n.State = Down
-			c.note(Degraded, n.Name+" does not answer: "+c.remedy(n.Name))
+			c.note(Degraded, n.Name+" does not answer: "+c.remedy(n.Name, len(t.Members)))
+		}
+		for g := range t.Groups { // also of copies that were rebuilt elsewhere, and that it can't delete
+			if trouble := local.Copies[g].Trouble; trouble != "" {
+				c.note(Degraded, n.Name+": "+trouble)
+			}
 		}
 		if local.CutLink != "" {
 			c.note(Degraded, local.CutLink)
@@ -46,9 +51,12 @@ func Of(cluster, node string, t *placement.Table, locals map[placement.NodeID]Lo
 }
 
 // remedy says what to do about a node that is down.
-func (c *Cluster) remedy(name string) string {
+func (c *Cluster) remedy(name string, members int) string {
 	if c.Health == Unavailable || c.Coordinator == "" {
 		return "start it, and keep its data, which the others may need"
+	}
+	if members <= placement.Copies {
+		return "start it, or another machine under its name, with an empty disk if need be"
 	}
 	return "start it, with an empty disk if need be, or use 'holdfast nodes remove " + name + "'"
 }
@@ -74,23 +82,24 @@ func (c *Cluster) describeGroup(t *placement.Table, g int, locals map[placement.
 		}
 	}
 	s, current := Shard{Shard: g, Leader: leader.ID.Node().Name(), Copies: []Copy{}}, 0
+	var late []string
 	for _, id := range ids {
 		o := Copy{Node: id.Node().Name(), State: Down}
 		if local, up := locals[id.Node()]; up {
 			l := local.Copies[g]
 			o.State, o.Lag, o.LastSync = stateOf(id, l, leader), leader.Applied-min(leader.Applied, l.Applied), l.LastSync
 			s.Refused += l.Refused
-			if l.Trouble != "" {
-				c.note(Degraded, o.Node+": "+l.Trouble)
-			}
 		}
 		if o.current() {
 			current++
 		}
+		if o.State == "filling" || o.State == "behind" {
+			late = append(late, o.Node+" is catching up: stop no other node until it has")
+		}
 		s.Copies = append(s.Copies, o)
 	}
 	if current < t.Size(g) {
-		c.note(Degraded)
+		c.note(Degraded, late...)
 	} else if len(t.Groups[g].Old) > 0 || len(ids) > t.Size(g) {
 		c.note(Moving)
 	}

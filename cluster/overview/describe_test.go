@@ -25,7 +25,11 @@ func TestHealth(t *testing.T) {
 		"degraded behind 7":     change("c/1", func(c *LocalCopy) { c.Applied = 3 }),
 		"degraded failed 0":     change("c/1", func(c *LocalCopy) { c.Trouble = "full" }),
 		"degraded filling 0":    change("a/1", func(c *LocalCopy) { c.Voters = c.Voters[:2] }),
-		"healthy current 2":     change("a/1", func(c *LocalCopy) { c.Applied, c.CaughtUp = 12, c.Voters }),
+		"degraded current 0": func(l locals, t *placement.Table) { // a node whose copies were rebuilt on the others
+			t.Members = append(t.Members, placement.Member{ID: "d/1"})
+			l["d/1"] = Local{Copies: map[int]LocalCopy{0: {Trouble: "full"}}}
+		},
+		"healthy current 2": change("a/1", func(c *LocalCopy) { c.Applied, c.CaughtUp = 12, c.Voters }),
 	} {
 		table, l := placement.NewTable([]placement.Member{{ID: "a/1"}, {ID: "b/1"}, {ID: "c/1"}}, 1), locals{}
 		for _, m := range table.Members {
@@ -39,6 +43,9 @@ func TestHealth(t *testing.T) {
 		c := Of("x", "b", table, l)
 		if keep := strings.Contains(fmt.Sprint(c.Advice), "keep its data"); keep != (c.Health == Unavailable) {
 			t.Errorf("%s: got the advice %q", want, c.Advice)
+		}
+		if c.Health == Degraded && len(c.Advice) == 0 || strings.Contains(fmt.Sprint(c.Advice), "nodes remove") {
+			t.Errorf("%s: got the advice %q, want some that works with three nodes", want, c.Advice)
 		}
 		if got := fmt.Sprint(c.Health, " ", c.Shards[0].Copies[2].State, " ", c.Nodes[2].Lag); got != want {
 			t.Errorf("got %s, want %s", got, want)

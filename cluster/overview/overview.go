@@ -77,7 +77,7 @@ type Local struct {
 // LocalCopy is what a node says about one of its copies.
 type LocalCopy struct {
 	placement.Copy
-	CaughtUp []placement.CopyID `json:"caught_up,omitempty"` // only the leader of a shard knows
+	CaughtUp []placement.CopyID `json:"caught_up,omitempty"` // only the leader knows
 	Trouble  string             `json:"trouble,omitempty"`
 	Refused  uint64             `json:"refused,omitempty"`
 	LastSync time.Time          `json:"last_sync,omitzero"`

@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// Seed is the answer of a node in the join list that belongs to no cluster. The zero value means no answer.
+// Seed is the answer of a node in the join list that belongs to no cluster. An empty ID means no answer.
 type Seed struct {
 	Member
 	Sees []NodeID // what its own Founding.Sees returns
+	Why  string   // there is no answer, if that is known
 }
 
 // Founding is the state of a node that belongs to no cluster. The node asks all seeds in rounds. If one has a
@@ -42,6 +43,9 @@ func (f *Founding) Decide(seeds map[string]Seed) ([]Member, error) {
 	addresses := slices.Sorted(maps.Keys(seeds))
 	for _, address := range addresses {
 		if s := seeds[address]; s.ID == "" {
+			if s.Why != "" {
+				address += " (" + s.Why + ")"
+			}
 			silent = append(silent, address)
 		} else {
 			founders = append(founders, Member{ID: s.ID, Address: s.Address})

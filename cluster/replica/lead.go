@@ -153,8 +153,8 @@ func (m *member) successor(want raft.ServerID) (best raft.ServerID, ok bool) {
 	return best, best != ""
 }
 
-func (m *member) caughtUp(p peer) bool {
-	return recent(p.level, m.cfg.Timeout) && p.trouble&disabling == 0
+func (r *Raft) caughtUp(p peer) bool {
+	return recent(p.level, r.cfg.Timeout) && p.trouble&disabling == 0
 }
 
 // transfer asks Raft to pass the leadership on. There must be no Tenure.

@@ -57,18 +57,7 @@ func (g *Group) Status() Status {
 	} else if state == raft.Follower && !slices.Contains(m.voters(), m.id) {
 		s.Role = "learner"
 	}
-	for _, server := range m.members() {
-		about := Member{ID: string(server.ID), Voter: server.Suffrage == raft.Voter}
-		switch p := m.peers.get(server.ID, s.Term); {
-		case state != raft.Leader:
-		case server.ID == m.id:
-			about.Reachable, about.CaughtUp, about.Trouble = true, true, s.Trouble
-		default:
-			about.Reachable, about.CaughtUp, about.Trouble = recent(p.asked, m.cfg.Timeout), m.caughtUp(p), p.trouble.String()
-			about.Lag = committed - min(p.match, committed)
-		}
-		s.Members = append(s.Members, about)
-	}
+	s.Members = m.describeMembers(s, committed)
 	return s
 }
 
@@ -80,10 +69,25 @@ func (r *Raft) Status() Status {
 	}
 	s := Status{Leader: string(r.Leader()), Term: r.CurrentTerm(), LastIndex: r.LastIndex(), Applied: r.AppliedIndex()}
 	s.Serving = r.leads(s.Term)
-	for _, server := range r.members() {
-		s.Members = append(s.Members, Member{ID: string(server.ID), Voter: server.Suffrage == raft.Voter})
-	}
+	s.Members = r.describeMembers(s, r.CommitIndex())
 	return s
+}
+
+func (r *Raft) describeMembers(own Status, committed uint64) (all []Member) {
+	leads := r.State() == raft.Leader
+	for _, server := range r.members() {
+		about := Member{ID: string(server.ID), Voter: server.Suffrage == raft.Voter}
+		switch p := r.peers.get(server.ID, own.Term); {
+		case !leads:
+		case server.ID == r.id:
+			about.Reachable, about.CaughtUp, about.Trouble = true, true, own.Trouble
+		default:
+			about.Reachable, about.CaughtUp, about.Trouble = recent(p.asked, r.cfg.Timeout), r.caughtUp(p), p.trouble.String()
+			about.Lag = committed - min(p.match, committed)
+		}
+		all = append(all, about)
+	}
+	return all
 }
 
 // Measure implements metric.Source.
