@@ -1,4 +1,5 @@
-# Alerts for Prometheus: name this file in rule_files. docs/reference/metrics.md explains each metric.
+# Alerts for Prometheus: name this file in rule_files, and scrape each node in a job named holdfast.
+# docs/reference/metrics.md explains each metric.
 groups:
   - name: holdfast
     rules:
@@ -47,10 +48,10 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The webhook {{ $labels.webhook }} of {{ $labels.instance }} has dead letters: replay them within 7 days"}
       - alert: HoldfastShardWithoutLeader
-        expr: holdfast_shard_has_leader == 0
+        expr: count without (shard) (holdfast_shard_has_leader == 0 or holdfast_route_reachable == 0)
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Shard {{ $labels.shard }} has no leader that {{ $labels.instance }} can reach: run holdfast nodes"}
+        annotations: {summary: "{{ $labels.instance }} reaches no leader of {{ $value }} shards: run holdfast nodes there"}
       - alert: HoldfastClusterNodeDown
         expr: holdfast_cluster_nodes{state="down"} > 0
         for: 5m
@@ -62,10 +63,10 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has not joined its cluster, or reaches no majority"}
       - alert: HoldfastShardInTrouble
-        expr: holdfast_shard_trouble == 1
+        expr: count without (shard) (holdfast_shard_trouble == 1)
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "The disk or the clock of {{ $labels.instance }} keeps it from serving shard {{ $labels.shard }}"}
+        annotations: {summary: "The disk or the clock of {{ $labels.instance }} keeps it from serving {{ $value }} shards"}
       - alert: HoldfastClusterCertificateExpires
         expr: holdfast_cluster_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 1h
