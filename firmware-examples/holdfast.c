@@ -23,10 +23,12 @@ enum {
 #define ANSWER_MS UINT32_C(10000) /* for an answer; a packet gets 1 ms more for each byte */
 #define STALL_MS UINT32_C(30000)  /* of silence inside a packet, however large it claims to be */
 #define STABLE_MS UINT32_C(30000) /* a connection that has lasted so long ends the back-off */
+#define OWED_MS UINT32_C(120000)  /* in which a server may answer pings but no message */
 #define MAX_LENGTH UINT32_C(268435455)
 #define SUBSCRIBE_ID 0xFFFFu /* the queue never uses it */
 #define WINDOW 8             /* unacknowledged messages in each direction */
 #define MAX_STRIKES 3        /* connections that one message may end */
+#define MAX_EXCUSES 3        /* hang-ups that are blamed on the line after a server has accepted MQTT 5 */
 #define READS_PER_POLL 64    /* a server that never pauses must not keep hf_poll from returning */
 
 /* ---- Decoding ---- */
@@ -808,6 +810,7 @@ static void on_accepted(hf_client *c, const packet *p)
 {
 	struct hf_connection *n = &c->conn;
 	c->state = ONLINE;
+	c->excuses = c->version == 5 ? MAX_EXCUSES : 0;
 	n->accepted_at = c->now;
 	n->answer_by = 0;
 	n->keep_alive_s = p->keep_alive_s ? MIN(p->keep_alive_s, c->config.keep_alive_s) : c->config.keep_alive_s;
@@ -876,6 +879,7 @@ static void on_ack(hf_client *c, const packet *p)
 	bool awaited = find(c, p->id, &at, &e) && e.in_flight && e.awaits == p->type;
 	if (!awaited)
 		return; /* servers repeat answers, also for what the device sent before it was restarted */
+	c->conn.owed_by = 0;
 	if (p->type == PUBREC && p->reason < FAILURE) {
 		e.awaits = PUBCOMP;
 		store(c, at, &e);
@@ -909,6 +913,17 @@ static void on_suback(hf_client *c, const packet *p)
 	}
 }
 
+/* A message can only be sent again on a new connection, v5 [MQTT-4.4.0-1]. */
+static void on_pingresp(hf_client *c)
+{
+	struct hf_connection *n = &c->conn;
+	n->answer_by = 0;
+	if (is_due(c, n->owed_by))
+		fail(c, HF_TIMEOUT);
+	else if (n->in_flight && !n->owed_by)
+		n->owed_by = c->now + OWED_MS;
+}
+
 static void on_packet(hf_client *c, const packet *p)
 {
 	switch (p->type) {
@@ -927,7 +942,7 @@ static void on_packet(hf_client *c, const packet *p)
 	case PUBLISH: on_publish(c, p); break;
 	case PUBREL: on_pubrel(c, p); break;
 	case SUBACK: on_suback(c, p); break;
-	case PINGRESP: c->conn.answer_by = 0; break;
+	case PINGRESP: on_pingresp(c); break;
 	default: on_ack(c, p);
 	}
 }
@@ -968,6 +983,8 @@ static void take_buffer(hf_client *c)
 	decode(&r, &p, in->first, c->version == 5 && !old_refusal);
 	if (partial && p.type != PUBLISH) {
 		fail(c, HF_TOO_LARGE);
+	} else if (old_refusal && c->config.input[1] == BAD_VERSION) { /* some mix the two formats */
+		fail(c, HF_VERSION);
 	} else if (partial && (r.truncated || (!r.bad && !p.message.payload.size))) {
 		skip_buffer(c);
 	} else if (r.bad || p.topic_alias) { /* CONNECT allows no alias, v5 [MQTT-3.1.2-27] */
@@ -1101,13 +1118,17 @@ static void say_goodbye(hf_client *c)
 /* Chooses the server and version for the next attempt, and reports whether it may follow at once. */
 static bool choose_server(hf_client *c, int error, bool good)
 {
-	if (error == HF_VERSION && c->version == 5 && !c->config.version) {
+	/* Some old servers just hang up. So does a proxy whose server is restarting. */
+	bool hung_up = error == HF_CLOSED && c->state == CONNECTING;
+	if (hung_up && c->excuses) {
+		c->excuses--;
+	} else if ((hung_up || error == HF_VERSION) && c->version == 5 && !c->config.version) {
 		c->version = 4;
 		return true;
 	}
+	c->version = c->config.version ? c->config.version : 5;
 	if (good && error != HF_MOVED)
 		return false;
-	c->version = c->config.version ? c->config.version : 5;
 	if (!c->moved_host[0]) {
 		c->server = (c->server + 1) % c->config.server_count;
 		return c->state != ONLINE && error != HF_BUSY && ++c->failures < c->config.server_count;

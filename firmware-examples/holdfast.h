@@ -156,6 +156,7 @@ struct hf_connection {
 	uint64_t packet_by; /* the rest of a packet that has begun */
 	uint64_t leave_by;  /* set once a message was declined */
 	uint64_t resume_at; /* the queue pauses, because the server could not take a message */
+	uint64_t owed_by;   /* the server answers pings, and must acknowledge a message by then */
 	int error;          /* the first one; hf_poll then closes the connection */
 	uint8_t reason;
 	bool probing, subscribing, took_message;
@@ -194,6 +195,7 @@ typedef struct {
 	uint16_t last_id, moved_port;
 	uint16_t unreleased[64]; /* QoS 2 messages that were taken and wait for PUBREL */
 	uint8_t unreleased_count, state, version;
+	uint8_t excuses; /* hang-ups that may yet come before MQTT 3.1.1 is tried */
 	bool subscribed;
 	bool own_session; /* it has begun after hf_init */
 	char moved_host[128];

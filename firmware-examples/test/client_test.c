@@ -29,6 +29,59 @@ static void test_connect_falls_back(void)
 	CHECK(ENDED == HF_VERSION && !fake.open);
 }
 
+/* Waits for the next CONNECT, and returns its protocol level. */
+static int next_version(void)
+{
+	if (!fake.open)
+		sleep_once();
+	return fake.written.data[8];
+}
+
+static void test_old_server_hangs_up(void)
+{
+	begin();
+	cut();
+	CHECK(fake.open && next_version() == 4);
+	cut();
+	CHECK(!fake.open && next_version() == 5);
+	arrive("20 02 00 84");
+	answer_connect("20 02 00 00");
+	WANT(client.state, ONLINE);
+	fake.clock += STABLE_MS;
+	cut();
+	WANT(next_version(), 5); /* it may have been the line that hung up */
+
+	answer_connect(OLD_SESSION);
+	for (int i = 0; i < 4; i++) {
+		cut();
+		WANT(next_version(), 5);
+	}
+	cut();
+	WANT(next_version(), 4);
+
+	reset();
+	config.version = 5;
+	begin();
+	cut();
+	CHECK(!fake.open && next_version() == 5);
+}
+
+static void test_server_answers_only_pings(void)
+{
+	online();
+	CHECK(!publish("a", 1) && !publish("b", 1));
+	sleep_once();
+	arrive("d0 00");
+	sleep_once();
+	arrive("40 02 0001 d0 00");
+	CHECK(fake.open); /* it is slow, but gets on */
+	sleep_once();
+	arrive("d0 00");
+	WANT(ENDED, HF_TIMEOUT);
+	answer_connect(OLD_SESSION);
+	WANT_WRITTEN("3a 07 0001 't' 0002 00 'b'");
+}
+
 static void test_bad_arguments(void)
 {
 	static const char *const topics[] = {NULL, "", "a/+", "#", "a\n", "\xff", "\xc0\x80", "\xed\xa0\x80", "\xef\xbf\xbf"};
@@ -131,7 +184,7 @@ static void test_servers_in_turn(void)
 	CHECK(fake.opens <= 2 * 40);
 	fake.open_error = 0;
 	sleep_once();
-	cut();
+	arrive("'HTTP'");
 	answer_connect(NEW_SESSION);
 	fake.clock += STABLE_MS;
 	cut();
@@ -425,6 +478,7 @@ int main(void)
 		test_dead_link_is_noticed, test_queue_survives_cuts, test_limits_of_the_server, test_qos_2_arrives_once,
 		test_qos_2_after_restart, test_full_queue_declines, test_large_messages, test_subscriptions,
 		test_lost_connack, test_failing_server_gets_it_again, test_message_that_ends_each_connection,
+		test_old_server_hangs_up, test_server_answers_only_pings,
 	};
 	for (size_t i = 0; i < COUNT(tests); i++) {
 		reset();
