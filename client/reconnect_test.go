@@ -84,6 +84,17 @@ func TestDialSaysWhy(t *testing.T) {
 	})
 }
 
+func TestPortWithoutTLS(t *testing.T) {
+	play(t, func(s *stage) {
+		s.cfg.Addresses = []string{"mqtts://a:1883"}
+		s.start()
+		_ = (<-s.calls).CloseWrite()
+		if err := <-s.errs; !strings.Contains(err.Error(), "TLS handshake") {
+			s.Errorf("got %v, want the step that has failed", err)
+		}
+	})
+}
+
 func TestSilentServerIsPassedOver(t *testing.T) {
 	play(t, func(s *stage) {
 		s.cfg.Addresses = []string{"mqtt://a", "mqtt://b"}

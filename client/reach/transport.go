@@ -50,9 +50,12 @@ func (d *Dialer) secure(conn net.Conn, a address) (net.Conn, error) {
 	secured := tls.Client(conn, cfg)
 	err := secured.Handshake()
 	if e, ok := errors.AsType[tls.RecordHeaderError](err); ok && string(e.RecordHeader[:]) == "HTTP/" {
-		err = ErrCaptivePortal
+		return nil, ErrCaptivePortal
 	}
-	return secured, err
+	if err != nil {
+		return nil, fmt.Errorf("TLS handshake: %w", err)
+	}
+	return secured, nil
 }
 
 // maxAnswer bounds the header and the body of an HTTP response, in bytes.
