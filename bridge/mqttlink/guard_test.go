@@ -122,6 +122,22 @@ func TestRepetitionsAreNoCircle(t *testing.T) {
 	}
 }
 
+// A slow circle cannot be told from this device. So nothing is dropped, and the operator is told.
+func TestSlowRepetitionsAreLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		middle, cloud := twoSites(t)
+		fetch := Config{Version: packet.V311, Routes: everything(true, false)}
+		newSite(t, broker.Config{}).link(&middle.road, fetch)
+		middle.link(&cloud.road, fetch)
+		for range 40 {
+			cloud.publish("door open")
+			pass(2 * time.Second)
+		}
+		middle.seen.want(t, slices.Repeat([]string{"door open"}, 40)...)
+		middle.log.contains(t, "bridge_may_circle")
+	})
+}
+
 func TestAnswerWithCopiedMarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		edge, cloud := twoSites(t)

@@ -20,6 +20,8 @@ const (
 	maxTraces = 1 << 15
 	// suspectCopies is how many equal messages within the window look like a circle.
 	suspectCopies = 16
+	// warnCopies is how many equal messages in a row, each within the window of the last, get a warning.
+	warnCopies = 2 * suspectCopies
 )
 
 // memory recognises messages that come back without their marks. The difficulty is that a device
@@ -41,6 +43,8 @@ type trace struct {
 	own     int32 // sent without a mark for a client of this broker, and not back yet
 	transit int32 // all others that were sent, and are not back yet
 	mirrors int32 // expected from the remote broker itself
+
+	passed int // fetched although they may go round
 
 	returns, pulls tally // those that came from other bridges, and through this Link
 }
@@ -149,16 +153,25 @@ func (t *trace) redeem(proven bool) bool {
 
 // mirrored reports whether a message from the remote broker is a copy of one that has been here.
 // leaks means that another broker may fetch it from here without a mark. No Link sends it then, and so no
-// trial is possible: there is only a bound on equal messages.
-func (m *memory) mirrored(f fingerprint, leaks bool) bool {
+// trial is possible: there is only a bound on equal messages. A circle that is slow, as after a burst, stays
+// below it, and looks just like devices that repeat themselves. doubtful is true once for such a message.
+func (m *memory) mirrored(f fingerprint, leaks bool) (drop, doubtful bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
 	if t := m.findLocked(f, now); t != nil && t.mirrors > 0 {
 		t.mirrors--
-		return true
+		return true, false
 	}
-	return (leaks || now.Before(m.trial.proven)) && m.window > 0 && m.touchLocked(f, now).pulls.add(now, m.window) > suspectCopies
+	if m.window < 0 || !leaks && !now.Before(m.trial.proven) {
+		return false, false
+	}
+	t := m.touchLocked(f, now)
+	if t.pulls.add(now, m.window) > suspectCopies {
+		return true, false
+	}
+	t.passed++
+	return false, t.passed == warnCopies
 }
 
 // hold returns how long the Link must send nothing because of a trial.

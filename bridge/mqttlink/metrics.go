@@ -36,8 +36,9 @@ type stats struct {
 	connected      atomic.Uint64 // 1 or 0
 	refusedFilters atomic.Uint64
 
-	dropLines  [2][fates]rarely
-	retryLines [2]rarely
+	dropLines   [2][fates]rarely
+	retryLines  [2]rarely
+	circleLines rarely
 }
 
 // rarely lets something happen once a minute at most.

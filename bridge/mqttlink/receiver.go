@@ -68,8 +68,14 @@ func (c *connection) adopt(m *broker.Message) fate {
 	ms, mark := marksOf(m.Properties), newMark(l.id, in, m.Payload, name)
 	// In MQTT 5 a message without marks is taken for one that a client of the remote broker has published.
 	leaks := (c.version != packet.V5 || len(ms) > 0) && l.cfg.Guard.isHub(l.cfg.App)
-	if ms.crossed(mark) || ms.visited(l.id, m.Payload, name) || l.memory.mirrored(fingerprintOf(name, m.Payload), leaks) {
+	if ms.crossed(mark) || ms.visited(l.id, m.Payload, name) {
 		return looped
+	}
+	switch drop, doubtful := l.memory.mirrored(fingerprintOf(name, m.Payload), leaks); {
+	case drop:
+		return looped
+	case doubtful && l.stats.circleLines.due():
+		l.log.Warn("bridge_may_circle", "topic", shortened(name))
 	}
 	m.TopicName, m.QoS, m.Properties = name, min(m.QoS, 1), withMark(m.Properties, mark)
 	return forwarded
