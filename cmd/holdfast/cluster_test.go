@@ -39,6 +39,17 @@ func TestClusterCommandLines(t *testing.T) {
 	}
 }
 
+// awaitShards waits until all shards of a cluster are served. It is healthy earlier, while their leaders still
+// load them. The list of clients waits for each.
+func awaitShards(t *testing.T, api string) {
+	t.Helper()
+	for _, args := range [][]string{{"nodes", "--wait", "1m"}, {"clients"}} {
+		if code, stdout, stderr := run(t, "", append(args, "--api", api)...); code != exitOK {
+			t.Fatal(args, stdout, stderr)
+		}
+	}
+}
+
 // withClusterMetrics adds to those of a single node the metrics that only a node of a cluster has.
 func withClusterMetrics(t *testing.T, single prometheus.Gatherer) prometheus.Gatherer {
 	t.Helper()
@@ -53,9 +64,7 @@ func withClusterMetrics(t *testing.T, single prometheus.Gatherer) prometheus.Gat
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = n.Run(t.Context()) })
-	if code, stdout, stderr := run(t, "", "nodes", "--api", c.API, "--wait", "1m"); code != exitOK {
-		t.Fatal(stdout, stderr)
-	}
+	awaitShards(t, "http://"+c.API)
 	known := make(map[string]bool)
 	families, _ := single.Gather()
 	for _, f := range families {

@@ -33,7 +33,7 @@ func TestStoreInCluster(t *testing.T) {
 	want(exitOK, " 0 damaged", "store", "check", "--data", in("first"))
 
 	d := startDurable(t, in("first"), alone...)
-	d.log.waitFor(t, "msg=restored")
+	awaitShards(t, d.api)
 	want(exitOK, "", "store", "backup", in("backup"), "--api", d.api)
 	want(exitOK, " 0 damaged", "store", "check", "--api", d.api)
 	want(exitOK, `"mailboxes": 1`, "store", "stats", "--format", "json", "--api", d.api)
@@ -44,7 +44,7 @@ func TestStoreInCluster(t *testing.T) {
 	want(exitOK, "", "store", "restore", in("backup"), "--cluster", "--data", in("second"))
 	want(exitOK, "", "store", "restore", in("second"), "--cluster", "--data", in("third"))
 	d = startDurable(t, in("third"), alone...)
-	d.log.waitFor(t, "msg=restored")
+	awaitShards(t, d.api)
 	want(exitOK, "one\ntwo\n", "sub", "-h", "127.0.0.1", "-p", d.port, "-i", "phone", "-c", "-q", "1", "-t", "door/bell", "-C", "2")
 	want(exitOK, "open\n", "sub", "-h", "127.0.0.1", "-p", d.port, "-t", "door/sign", "-C", "1")
 
