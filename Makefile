@@ -41,6 +41,11 @@ MQTTJS           := internal/system/testdata/clients/js
 GOVULNCHECK      := golang.org/x/vuln/cmd/govulncheck@v1.9.0
 BENCHSTAT        := golang.org/x/perf/cmd/benchstat@v0.0.0-20260908200009-22c9c6c9d4da
 
+# Each other way to build compiles all dependencies again. So whatever needs no race detector is built like the binary.
+STATIC := env CGO_ENABLED=0 GOFLAGS="$$(go env GOFLAGS) -trimpath"
+# `make vet` has all the checks that `go test` would repeat for each way to build.
+GOTEST := go test -vet=off
+
 # How long each fuzz target runs, and which packages `fuzz`, `bench` and `bench-compare` look at.
 FUZZTIME ?= 4s
 PKG      ?= ./...
@@ -56,19 +61,19 @@ help: ## List the targets
 .PHONY: build
 build: ## Build bin/holdfast, a static binary
 	@mkdir -p $(BIN)
-	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
+	$(STATIC) go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
 
 .PHONY: run
 run: build ## Build and start the broker on 127.0.0.1:1883, operators' API on 127.0.0.1:8088
 	exec $(BIN)/holdfast serve $(ARGS)
 
 .PHONY: test
-test: install-tools check-fmt vet lint vulncheck race full-size fuzz system firmware ## Everything CI runs
+test: all-tools check-fmt vet lint vulncheck race full-size fuzz system firmware ## Everything CI runs
 	@echo
 	@echo "==== make test: all passed ===="
 	@awk '$$1 == "ok" {n++} END {printf "unit tests:   %d packages, race detector on, order shuffled\n", n}' $(BIN)/race.log
 	@awk '$$1 == "fuzzed" {n++} END {printf "fuzz targets: %d, $(FUZZTIME) each\n", n}' $(BIN)/fuzz.log
-	@awk '$$1 == "ok" {n++} END {printf "end to end:   %d packages against the built binary\n", n}' $(BIN)/system.log
+	@awk '$$1 == "ok" && !seen[$$2]++ {n++} END {printf "end to end:   %d packages against the built binary\n", n}' $(BIN)/system.log
 	@awk '/^--- PASS/ {n++} END {printf "firmware:     %d tests of the C client and its examples\n", n}' $(BIN)/firmware.log
 
 .PHONY: check-fmt
@@ -78,12 +83,12 @@ check-fmt: ## Fail where gofmt would change a file
 
 .PHONY: vet
 vet: ## go vet, end-to-end tests included
-	go vet -tags system,firmware ./...
+	$(STATIC) go vet -tags system,firmware ./...
 
 .PHONY: lint
 lint: ## golangci-lint with .golangci.yml
 	@command -v golangci-lint >/dev/null || { echo "golangci-lint is missing: run 'make install-tools'"; exit 1; }
-	golangci-lint run ./...
+	$(STATIC) golangci-lint run ./...
 
 # Now and then, two threads use one state of the race detector while a test's synthetic clock runs, and it crashes
 # (https://go.dev/issue/78156). The trace then begins at goroutine 0, in a bubble. Such packages run once more, and have to
@@ -92,30 +97,31 @@ crashed = awk '/^goroutine 0 .*synctest bubble/ {crash = 1} /^ *--- FAIL|^WARNIN
 	$$1 == "ok" || $$1 == "FAIL" && NF > 1 {if ($$1 == "FAIL") {if (crash && !fail) print $$2; else bad = 1} crash = fail = 0} \
 	END {exit bad}'
 
+# The longest package goes first, or it would run alone at the end. By default each one sleeps a second before it exits.
 .PHONY: race
+race: export GORACE += atexit_sleep_ms=50
 race: ## Unit tests with the race detector, in random order
 	@mkdir -p $(BIN)
-	@go test -race -shuffle=on $(PKG) 2>&1 | tee $(BIN)/race.log || { \
+	@$(GOTEST) -race -shuffle=on $(if $(filter ./...,$(PKG)),./storage/badger) $(PKG) 2>&1 | tee $(BIN)/race.log || { \
 		again=$$($(crashed) $(BIN)/race.log) || exit 1; \
 		echo "== once more: the race detector itself crashed in $$again"; \
-		go test -race -shuffle=on $$again 2>&1 | tee -a $(BIN)/race.log; }
+		$(GOTEST) -race -shuffle=on $$again 2>&1 | tee -a $(BIN)/race.log; }
 
 .PHONY: full-size
 full-size: ## The tests that the race detector runs at a fraction of their size
-	go test -run 'TestMillionRetained|TestReceiveMaximumOne' ./broker/mqtt
+	$(STATIC) $(GOTEST) -run 'TestMillionRetained|TestReceiveMaximumOne' ./broker/mqtt
 
 # Go 1.26 takes the end of the time for a fault when a worker is busy then (https://go.dev/issue/75804, mended in
 # 1.27), and writes no failing input. Such a target runs again, up to three times, and has to pass. By default an input may take a minute
 # to be made smaller, and does where coverage differs from run to run, as with pools: nothing else would be tried meanwhile.
-fuzzone = go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x "$$pkg" </dev/null 2>&1 | tee $(BIN)/fuzz.one
+fuzzone = $(GOTEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x "$$pkg" </dev/null 2>&1 | tee $(BIN)/fuzz.one
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for FUZZTIME (default 4s)
 	@mkdir -p $(BIN)
 	@: > $(BIN)/fuzz.log
-	@go test -list '^Fuzz' $(PKG) > $(BIN)/fuzz.list
-	@awk '/^Fuzz/ {name[n++] = $$1} $$1 == "ok" {for (i = 0; i < n; i++) print $$2, name[i]; n = 0} $$1 == "?" {n = 0}' \
-		$(BIN)/fuzz.list > $(BIN)/fuzz.targets
+	@go list -f '{{range .TestGoFiles}}{{println $$.ImportPath $$.Dir .}}{{end}}{{range .XTestGoFiles}}{{println $$.ImportPath $$.Dir .}}{{end}}' $(PKG) | \
+		while read -r pkg file; do sed -nE "s,^func (Fuzz[[:alnum:]_]*)\(.*,$$pkg \1,p" "$${file% *}/$${file##* }"; done > $(BIN)/fuzz.targets
 	@while read -r pkg target; do \
 		echo "== $$target in $$pkg, $(FUZZTIME)"; \
 		for try in 1 2 3 4; do \
@@ -126,17 +132,24 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 4s)
 		echo "fuzzed $$pkg $$target" >> $(BIN)/fuzz.log; \
 	done < $(BIN)/fuzz.targets
 
+# Two packages run side by side. The crash tests keep processors and disk so busy that a cluster beside them may lose its
+# leaders. So they run with TestIdle, which mostly waits, and all other tests have the machine to themselves.
+SIDE_BY_SIDE := ^Test(Kill|CutFile|Chaos|Idle)
+endtoend = SYSTEM_TEST_BINARY=$(BIN)/holdfast $(GOTEST) -race -count=1 -shuffle=on -timeout 30m -tags system $(1) \
+	-exec "env CGO_ENABLED=0 'GOFLAGS=$$(go env GOFLAGS) -trimpath'" ./internal/system/... ./internal/crash 2>&1
+
 .PHONY: system
 system: build ## End-to-end tests: the real binary, Paho's clients and mosquitto's
 	@for tool in mosquitto mosquitto_pub mosquitto_sub; do \
 		command -v $$tool >/dev/null || { echo "$$tool is missing: run 'make install-tools'"; exit 1; }; done
-	SYSTEM_TEST_BINARY=$(BIN)/holdfast go test -race -count=1 -shuffle=on -timeout 30m -tags system ./internal/system/... ./internal/crash 2>&1 | tee $(BIN)/system.log
+	$(call endtoend,-skip '$(SIDE_BY_SIDE)') | tee $(BIN)/system.log
+	$(call endtoend,-run '$(SIDE_BY_SIDE)') | tee -a $(BIN)/system.log
 
 # The tests mostly wait for devices, so more of them run at once than there are cores.
 .PHONY: firmware
 firmware: firmware-tools build ## Build the C client and its examples, and run them against the real binary
 	$(MAKE) -s -j $$(nproc) -C firmware-examples OUT=$(BIN)/firmware
-	SYSTEM_TEST_BINARY=$(BIN)/holdfast go test -count=1 -v -parallel 8 -tags system,firmware -run '^TestFirmware' ./internal/system 2>&1 | \
+	SYSTEM_TEST_BINARY=$(BIN)/holdfast $(STATIC) $(GOTEST) -count=1 -v -parallel 8 -tags system,firmware -run '^TestFirmware' ./internal/system 2>&1 | \
 		grep -v '^=== ' | tee $(BIN)/firmware.log
 
 # How often `crash` kills the server, and the seed of its random moments (printed by each run).
@@ -177,7 +190,7 @@ VULNDB       ?=
 vulncheck: ## Known vulnerabilities that the code reaches, by VULNDB (default: the database of a fixed day)
 	@db='$(VULNDB)'; \
 	[ -n "$$db" ] || db=file://$$(go mod download -json $(VULNDBMODULE) | awk -F '"' '$$2 == "Dir" {print $$4}')/data/osv; \
-	go run $(GOVULNCHECK) -db "$$db" -tags system -test ./...
+	$(STATIC) go run $(GOVULNCHECK) -db "$$db" -tags system -test ./...
 
 .PHONY: labels
 labels: ## MQTT labels that are cited in the code and by no test
@@ -244,17 +257,27 @@ if [ $${#missing[@]} -gt 0 ]; then \
 		as_root=(sudo); \
 	fi; \
 	command -v apt-get >/dev/null || { echo "missing: $${missing[*]}; this system has no apt-get, install them by its own means"; exit 1; }; \
-	"$${as_root[@]}" apt-get update -q; \
-	"$${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$${missing[@]}"; \
+	"$${as_root[@]}" apt-get -o Acquire::Retries=3 update -q; \
+	"$${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300 install -q -y --no-install-recommends "$${missing[@]}"; \
 fi
 endef
 
+# The linter compiles while apt waits for the network and the disk.
+.PHONY: all-tools
+all-tools:
+	@$(MAKE) --no-print-directory linter & trap wait EXIT; $(MAKE) --no-print-directory test-tools firmware-tools; wait $$!
+
+.PHONY: install-tools
+install-tools: test-tools linter ## Install what the tests of the Go code need and is missing (Debian packages, mqtt.js, golangci-lint)
+
 # The race detector needs a C compiler; the end-to-end tests need a browser, mosquitto, and client libraries in C, Python and
 # JavaScript (internal/system/testdata/clients). Debian's own python3 sees Debian's Python packages, another may not.
-.PHONY: install-tools
-install-tools: ## Install what `make test` needs and is missing (Debian packages, mqtt.js, golangci-lint)
+.PHONY: test-tools
+test-tools:
 	@missing=(); \
-	command -v gcc >/dev/null || missing+=(gcc libc6-dev); \
+	gcc -E -include stdio.h -x c /dev/null >/dev/null 2>&1 || missing+=(gcc libc6-dev); \
+	command -v curl >/dev/null || missing+=(curl); \
+	command -v mount >/dev/null || missing+=(mount); \
 	command -v mosquitto >/dev/null || missing+=(mosquitto); \
 	command -v mosquitto_pub >/dev/null && command -v mosquitto_sub >/dev/null || missing+=(mosquitto-clients); \
 	gcc -E -include mosquitto.h -x c /dev/null >/dev/null 2>&1 || missing+=(libmosquitto-dev); \
@@ -275,9 +298,12 @@ install-tools: ## Install what `make test` needs and is missing (Debian packages
 		(cd $(BIN)/mqttjs && npm ci --ignore-scripts --no-audit --no-fund); \
 		cp $(MQTTJS)/package-lock.json $(BIN)/mqttjs/installed; \
 	fi
+
+.PHONY: linter
+linter:
 	@if ! $(BIN)/golangci-lint version 2>/dev/null | grep -qF '$(GOLANGCI_VERSION)'; then \
 		echo "building golangci-lint $(GOLANGCI_VERSION) into bin (takes some minutes)"; \
-		GOBIN=$(BIN) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_VERSION); \
+		GOBIN=$(BIN) $(STATIC) go install -ldflags=-w github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_VERSION); \
 	fi
 
 # One clang compiles for all processors, and is a fraction of the size of a gcc for each.

@@ -73,7 +73,7 @@ func resolve(line string, aliases map[string]string) string {
 func compiled(t *testing.T) []*types.Package {
 	t.Helper()
 	root := Root(t)
-	args := []string{"list", "-export", "-f", "{{.ImportPath}}\t{{.Export}}"}
+	args := []string{"list", "-export", "-trimpath", "-f", "{{.ImportPath}}\t{{.Export}}"}
 	for _, pattern := range embedded {
 		// The go command notes which directories a test reads, and runs it again when a file of them changes.
 		files, err := filepath.Glob(filepath.Join(root, pattern, "*.go"))
@@ -87,7 +87,7 @@ func compiled(t *testing.T) []*types.Package {
 		}
 	}
 	cmd := exec.CommandContext(t.Context(), "go", args...)
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "GOOS=linux")
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "GOOS=linux", "CGO_ENABLED=0") // as make builds, so that it is compiled already
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
