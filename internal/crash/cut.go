@@ -89,8 +89,8 @@ func writtenBytes(path string) (int64, error) {
 		if _, err := f.ReadAt(buf[:n], end-n); err != nil {
 			return 0, err
 		}
-		if rest := bytes.TrimRight(buf[:n], "\x00"); len(rest) > 0 {
-			return end - n + int64(len(rest)), nil
+		if int64(bytes.Count(buf[:n], []byte{0})) < n { // TrimRight is slow with the race detector
+			return end - n + int64(len(bytes.TrimRight(buf[:n], "\x00"))), nil
 		}
 		end -= n
 	}
