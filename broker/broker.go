@@ -48,6 +48,7 @@ type Broker struct {
 	removals        atomic.Int64 // retained messages that the Store has yet to remove, in bytes: see maxRemovals
 	hookPanics      [hookKinds]atomic.Uint64
 	relief          relief
+	unreadable      sparseLog // of Sessions that fail to wake
 
 	mu        sync.Mutex // guards the rest
 	apps      map[string]*App

@@ -100,8 +100,10 @@ func (q recordRequest) expired(sc *Scratch, p *pendingConnect, r *SessionRecord)
 // failed puts a Session whose record cannot be read back to sleep. It is called with the Session's mu
 // held and unlocks it.
 func (q recordRequest) failed(sc *Scratch, p *pendingConnect, err error) {
-	s := q.session
-	s.app.broker.cfg.Logger.Error("session_unreadable", "client_id", s.clientID, "error", err)
+	s, b := q.session, q.session.app.broker
+	if others, ok := b.unreadable.take(b.deadlines.now()); ok { // one message may have woken all Sessions
+		b.cfg.Logger.Error("session_unreadable", "client_id", s.clientID, "error", err, "others", others)
+	}
 	s.refuseWaiting(StoreFailed)
 	if s.box.id == 0 { // it is unknown whether there is one
 		s.finish(sc)

@@ -107,6 +107,11 @@ func (c *Copy) flushLocked() error {
 	if err := s.mayWrite(); err != nil || s.recent.empty() {
 		return err
 	}
+	return flushGate.pass(c.writeRecentLocked)
+}
+
+func (c *Copy) writeRecentLocked() error {
+	s := c.base
 	c.flushing.Store(new(time.Now()))
 	defer c.flushing.Store(nil)
 	s.writing.Lock()

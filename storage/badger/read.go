@@ -86,6 +86,15 @@ func (r *readers) close() {
 // read queues a read. get reads the result from a snapshot; done is then called with the error. If
 // there is an error, get may not have been called, or may have panicked.
 func (s *Store) read(o op, what string, get func(*snapshot) error, done func(error)) {
+	if s.leads == nil {
+		s.readAtOnce(o, what, get, done)
+		return
+	}
+	s.readAtOnce(o, what, func(snap *snapshot) error { return readGate.pass(func() error { return get(snap) }) }, done)
+}
+
+// readAtOnce is read without a gate, in which a long walk would hold up other shards.
+func (s *Store) readAtOnce(o op, what string, get func(*snapshot) error, done func(error)) {
 	o.kind, o.cost = opRead, opCost
 	if o.x == nil {
 		o.x = new(opExtra)

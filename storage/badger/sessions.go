@@ -57,6 +57,6 @@ func (s *Store) RetainedMessages(f func(app string, m *broker.Message)) error {
 // whole runs a walk over a large part of the database. The walk sees all writes handed over before.
 func (s *Store) whole(what string, walk func(*bdb.Txn) error) error {
 	result := make(chan error, 1)
-	s.read(op{}, what, func(snap *snapshot) error { return walk(snap.txn) }, func(err error) { result <- err })
+	s.readAtOnce(op{}, what, func(snap *snapshot) error { return walk(snap.txn) }, func(err error) { result <- err })
 	return <-result
 }
