@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"time"
@@ -43,7 +44,8 @@ func (r *Router) keepUplink(ctx context.Context, node shard.Node) {
 			continue
 		}
 		began := r.now()
-		if err = r.runUplink(ctx, node, newWire(routes), newWire(messages)); ctx.Err() == nil {
+		err = r.runUplink(ctx, node, newWire(routes), newWire(messages))
+		if ctx.Err() == nil && !errors.Is(err, net.ErrClosed) { // else this node has closed it
 			r.cfg.Log.Warn("route_link_lost", "node", node.Name, "error", err)
 		}
 		if local.Wait(); r.now()-began > time.Second {
