@@ -12,6 +12,15 @@ const (
 	handOverRest  = 15 * time.Second
 )
 
+// mourning is for how long no leaders are spread after a node has fallen silent. The others are busy loading its
+// shards and taking its devices, and it may be about to return.
+const mourning = 10 * time.Second
+
+// mourns reports whether m has fallen silent lately. That shows before its shards have new leaders.
+func (v *view) mourns(m Member) bool {
+	return v.silence(m.ID) >= downAfter/2 && v.silence(m.ID) < mourning
+}
+
 // led returns how many shards each node leads.
 func (v *view) led() map[NodeID]int {
 	led := make(map[NodeID]int)
@@ -33,7 +42,7 @@ func (v *view) spreadLeaders() []Order {
 	led := v.led()
 	// While the last hand-over is under way, the numbers are not final.
 	underWay := slices.ContainsFunc(v.leaders, func(c Copy) bool { return c.Ticket == 0 })
-	if v.now < v.nextHandOver || underWay && v.now < v.nextHandOver+steadyAfter {
+	if v.now < v.nextHandOver || underWay && v.now < v.nextHandOver+steadyAfter || slices.ContainsFunc(v.table.Members, v.mourns) {
 		return nil
 	}
 	busiest := slices.Clone(v.table.Members)

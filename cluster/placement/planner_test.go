@@ -132,3 +132,21 @@ func TestLyingReport(t *testing.T) {
 	w.run(time.Minute)
 	w.checkEven()
 }
+
+// Elections leave the numbers uneven. Evening them out at once would disturb shards that have kept their leaders.
+func TestNoHandOverDuringAFailover(t *testing.T) {
+	later := 0
+	for n := range 5 {
+		w := newWorld(t, uint64(n), 5, 32)
+		w.run(20 * time.Second)
+		w.do(fmt.Sprint("stop n", n+1))
+		if w.run(9 * time.Second); strings.Contains(w.events.String(), string(HandOver)) {
+			t.Errorf("%swant no hand-over yet", &w.events)
+		}
+		w.run(10 * time.Second)
+		later += strings.Count(w.events.String(), string(HandOver))
+	}
+	if later == 0 {
+		t.Error("got no hand-over later, want some")
+	}
+}

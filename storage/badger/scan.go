@@ -17,6 +17,9 @@ func (s *Store) scan() {
 	snap := s.started
 	defer snap.release()
 	p := &pace{s: s, since: time.Now()}
+	if s.leads != nil {
+		p.delay = scanDelay
+	}
 	err := s.scanExpired(snap.txn, p)
 	if err == nil {
 		err = s.scanEntries(snap.txn, p)
@@ -38,11 +41,15 @@ func (s *Store) scan() {
 type pace struct {
 	s     *Store
 	keys  int
-	since time.Time // start of the current stretch of work
+	since time.Time     // start of the current stretch of work
+	delay time.Duration // added to the next pause
 }
 
 // paceKeys is how many keys a scan reads between two pauses.
 const paceKeys = 10_000
+
+// scanDelay lets a new leader load the Sessions of a large shard before the scan competes with that.
+const scanDelay = 3 * time.Second
 
 // step must be called for each key. It returns an error when the Store is closed.
 func (p *pace) step() error {
@@ -52,8 +59,8 @@ func (p *pace) step() error {
 	select {
 	case <-p.s.done:
 		return errStopped
-	case <-time.After(time.Since(p.since)):
-		p.since = time.Now()
+	case <-time.After(time.Since(p.since) + p.delay):
+		p.since, p.delay = time.Now(), 0
 		return nil
 	}
 }
