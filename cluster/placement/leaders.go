@@ -16,9 +16,9 @@ const (
 // shards and taking its devices, and it may be about to return.
 const mourning = 10 * time.Second
 
-// mourns reports whether m has fallen silent lately. That shows before its shards have new leaders.
+// mourns reports whether m has fallen silent lately. An election may be the first sign of that.
 func (v *view) mourns(m Member) bool {
-	return v.silence(m.ID) >= downAfter/2 && v.silence(m.ID) < mourning
+	return (!v.up(m.ID) || v.deposed(m.ID)) && v.silence(m.ID) < mourning
 }
 
 // led returns how many shards each node leads.

@@ -119,12 +119,17 @@ func (v *view) up(node NodeID) bool {
 }
 
 func (v *view) steady(node NodeID) bool {
+	return !v.deposed(node) && v.up(node) && v.now-v.nodes[node].upSince >= steadyAfter
+}
+
+// deposed reports whether a node has lost a shard since its last Report. It has probably stopped.
+func (v *view) deposed(node NodeID) bool {
 	for g, leader := range v.leaders {
 		if c := v.nodes[node].Copies[g]; c.Leads && c.ID != leader.ID {
-			return false // it has lost a shard since its last Report, and has probably stopped
+			return true
 		}
 	}
-	return v.up(node) && v.now-v.nodes[node].upSince >= steadyAfter
+	return false
 }
 
 // silence returns for how long a node has not answered this Planner.
