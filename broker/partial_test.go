@@ -238,3 +238,33 @@ func TestRefusedWhileParked(t *testing.T) {
 		})
 	}
 }
+
+// noReceipts is the Store of a node that dies before a receipt is complete.
+type noReceipts struct{ *memory.Store }
+
+func (noReceipts) AddReceipt(broker.Mailbox, broker.PacketID, broker.Commit) {}
+
+// A member that wakes without its client leaves the message to its group, and gets it back. The partial
+// receipt must name its mailbox all the same.
+func TestHandedOnIsInThePartialReceipt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := memory.New()
+		r := restarted(t, disk)
+		member := r.connect(t, "member", expiry(never))
+		member.subscribe("$share/g/t", 2)
+		member.detach()
+		r.Close()
+
+		r = restarted(t, noReceipts{disk})
+		r.connect(t, "p", expiry(never)).publishID(7)
+		synctest.Wait()
+
+		r = restarted(t, disk)
+		again := r.connect(t, "p", expiry(never)).repeatID(7)
+		synctest.Wait()
+		wantOutcome(t, "repetition", []*publication{again}, broker.Accepted)
+		if got := r.connect(t, "member", expiry(never)).receive(); len(got) != 1 {
+			t.Errorf("got the message %d times, want once", len(got))
+		}
+	})
+}

@@ -35,6 +35,7 @@ type publishing struct {
 	given    []Mailbox  // mailboxes that have the message
 	parkedAt []*Session // Sessions that have yet to take it
 	relayed  bool       // the devices of a group, or the Fetcher, have yet to take it
+	handedOn bool       // op has the receipt already: see offerAgain
 
 	// In a cluster.
 	forwarded bool     // the Router has it, and stores the receipt: see forward.go
@@ -318,7 +319,7 @@ func (op *publishOp) Committed(err error) {
 
 // gave records that a mailbox has the message.
 func (p *publishing) gave(mb Mailbox) {
-	if p.box != 0 {
+	if p.box != 0 || p.handedOn {
 		p.given = append(p.given, mb)
 	}
 }

@@ -122,7 +122,7 @@ func (a *App) handOn(sc *Scratch, it item) {
 	case it.group.Len() == 0:
 		r = Accepted
 	case it.refused < sharedTries:
-		r = p.offerShared(it.group, it)
+		r = p.offerAgain(it)
 	}
 	if op == nil && (!r.OK() || it.group.Len() == 0) {
 		sc.drop(a, ConnectionID{App: a.name}, it.msg, DropSessionEnd)
@@ -130,4 +130,24 @@ func (a *App) handOn(sc *Scratch, it item) {
 	if p.op != nil { // if op is nil, the offer has made p.op, and nobody waits for it
 		p.op.finish(r)
 	}
+}
+
+// offerAgain is offerShared for a message that is handed on. If its QoS 2 publish is still under way, the new
+// mailbox enters the receipt together with the message. Otherwise a repetition would reach the group again.
+func (p *publishing) offerAgain(it item) Result {
+	var rc *publishReceipt
+	if p.op != nil {
+		rc = p.op.receipt.Load()
+	}
+	if rc == nil {
+		return p.offerShared(it.group, it)
+	}
+	tx := rc.store.Begin()
+	defer rc.store.End(tx)
+	p.handedOn = true
+	r := p.offerShared(it.group, it)
+	for _, mb := range p.given {
+		rc.give(mb, func() {})
+	}
+	return r
 }
