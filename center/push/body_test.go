@@ -215,7 +215,11 @@ func TestBodyOfAJobIsNotStoredAlone(t *testing.T) {
 		d := &disk{Store: memory.New(), slow: make(chan struct{})}
 		n := startNode(t, d)
 		defer n.stop()
-		go n.push(`{"to":{"devices":["a","b"]},"payload":"x","mode":"pull","rate":1}`)
+		go func() {
+			if _, f := n.try(`{"to":{"devices":["a","b"]},"payload":"x","mode":"pull","rate":1}`, 0); f != nil {
+				t.Errorf("got %v, want no error", f)
+			}
+		}()
 		synctest.Wait() // the first writes are on disk, and the node could die now
 		for _, prefix := range []string{"p/", "j/"} {
 			d.LoadValues(app, prefix, "", 1, func(vs []broker.Value, _ bool, _ error) {
