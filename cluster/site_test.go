@@ -61,7 +61,8 @@ func (s *site) start(cfg Config) *testNode {
 	cfg.Log = slog.New(slog.NewTextHandler(file, nil))
 	n.Cluster, err = Open(cfg)
 	s.must(err)
-	n.Start(func(ctx context.Context, _ shard.Tenure) error {
+	n.Start(func(ctx context.Context, t shard.Tenure) error {
+		t.Loaded()
 		<-ctx.Done()
 		return nil
 	})

@@ -59,6 +59,7 @@ func (c *Cluster) localStatus() overview.Local {
 		} else if lc != nil && !lc.leaving.Load() {
 			s := lc.group.Status()
 			o.Trouble, o.Refused, o.LastSync = s.Trouble, s.Refused, s.LastSync.UTC().Truncate(time.Millisecond)
+			o.Loading, o.LoadTime = s.Loading, s.LoadTime
 			for _, m := range s.Members {
 				if m.Reachable && m.CaughtUp {
 					o.CaughtUp = append(o.CaughtUp, placement.CopyID(m.ID))

@@ -89,6 +89,7 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 	defer n.homes.remove(h)
 	h.calls = n.takeCalls(t, h)
 	defer h.calls.Stop()
+	t.Loaded()
 	<-ctx.Done()
 	return nil
 }

@@ -35,12 +35,25 @@ func (s *site) failover(ctx context.Context, round int, r *Report) error {
 	if err != nil {
 		return err
 	}
-	victim := s.nodes[round%len(s.nodes)]
-	t := &trial{url: s.nodes[(round+1)%len(s.nodes)].url(), recovered: make(chan time.Time, len(c.Shards))}
+	victim, survivor := s.nodes[round%len(s.nodes)], s.nodes[(round+1)%len(s.nodes)]
+	t := &trial{url: survivor.url(), recovered: make(chan time.Time, len(c.Shards))}
 	if err := t.run(ctx, c.Shards, victim, r); err != nil {
 		return err
 	}
+	after, err := survivor.await(ctx, allServe)
+	if err != nil {
+		return err
+	}
+	for i, was := range c.Shards {
+		if was.Leader == victim.name {
+			r.Loads = append(r.Loads, after.Shards[i].LoadSeconds)
+		}
+	}
 	return s.start(ctx, victim)
+}
+
+func allServe(c *overview.Cluster) bool {
+	return len(c.Shards) > 0 && !slices.ContainsFunc(c.Shards, func(s overview.Shard) bool { return s.Leader == "" || s.Loading })
 }
 
 func (t *trial) run(ctx context.Context, shards []overview.Shard, victim *node, r *Report) error {

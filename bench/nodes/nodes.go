@@ -46,6 +46,9 @@ type Report struct {
 	// Recoveries has a time for each shard that lost its leader, in ascending order: from the kill until
 	// messages that were sent after it were acknowledged.
 	Recoveries []float64 `json:"recovery_seconds"`
+	// Loads has a time for each of these shards, in ascending order: from the election until the new leader took
+	// clients, by its own account. It is 0 if the program does not tell.
+	Loads []float64 `json:"load_seconds"`
 	// Others has a ratio for each kill: the rate of the other shards until all had recovered, to that before.
 	Others []float64 `json:"other_shards"`
 }
@@ -108,6 +111,7 @@ func Run(ctx context.Context, o Options, progress func(step string, p bench.Prog
 		}
 	}
 	slices.Sort(r.Recoveries)
+	slices.Sort(r.Loads)
 	return r, nil
 }
 
@@ -144,6 +148,9 @@ func (r *Report) Table() *bench.Table {
 			[]string{"acknowledged again after kill -9: median", fmt.Sprintf("%.2f s", r.Recoveries[n/2]), "", ""},
 			[]string{"the same: longest", fmt.Sprintf("%.2f s", r.Recoveries[n-1]), "", ""},
 			[]string{"rate of other shards meanwhile: lowest", fmt.Sprintf("%.0f %%", 100*slices.Min(r.Others)), "", ""})
+		if n := len(r.Loads); n > 0 && r.Loads[n-1] > 0 {
+			t.Rows = append(t.Rows, []string{"new leader serves after its election: longest", fmt.Sprintf("%.2f s", r.Loads[n-1]), "", ""})
+		}
 		t.Note = fmt.Sprintf("%d kills took the leaders of %d shards, with %d stored Sessions.", len(r.Others), n, r.Sessions)
 	}
 	return t

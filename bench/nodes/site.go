@@ -107,14 +107,20 @@ func (s *site) start(ctx context.Context, n *node) (err error) {
 
 // settled waits until the cluster is healthy and its leaders are spread evenly.
 func (s *site) settled(ctx context.Context) (*overview.Cluster, error) {
+	return s.nodes[0].await(ctx, func(c *overview.Cluster) bool {
+		share := len(c.Shards) / len(s.nodes)
+		uneven := func(n overview.Node) bool { return len(n.Leads) < share || len(n.Leads) > share+1 }
+		return c.Health == overview.Healthy && !slices.ContainsFunc(c.Nodes, uneven)
+	})
+}
+
+// await asks n about the cluster until the answer is as wanted.
+func (n *node) await(ctx context.Context, wanted func(*overview.Cluster) bool) (*overview.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		c, err := s.look(ctx)
-		uneven := func(n overview.Node) bool {
-			return len(n.Leads) < len(c.Shards)/len(s.nodes) || len(n.Leads) > len(c.Shards)/len(s.nodes)+1
-		}
-		if err == nil && c.Health == overview.Healthy && !slices.ContainsFunc(c.Nodes, uneven) {
+		c, err := n.look(ctx)
+		if err == nil && wanted(c) {
 			return c, nil
 		}
 		if !pause(ctx, 200*time.Millisecond) {
@@ -123,9 +129,9 @@ func (s *site) settled(ctx context.Context) (*overview.Cluster, error) {
 	}
 }
 
-func (s *site) look(ctx context.Context) (*overview.Cluster, error) {
+func (n *node) look(ctx context.Context) (*overview.Cluster, error) {
 	c := new(overview.Cluster)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+loopback(s.nodes[0].port+portAPI)+"/v1/cluster", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+loopback(n.port+portAPI)+"/v1/cluster", nil)
 	if err != nil {
 		return c, err
 	}

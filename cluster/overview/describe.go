@@ -82,6 +82,10 @@ func (c *Cluster) describeGroup(t *placement.Table, g int, locals map[placement.
 		}
 	}
 	s, current := Shard{Shard: g, Leader: leader.ID.Node().Name(), Copies: []Copy{}}, 0
+	s.Loading, s.LoadSeconds = leader.Loading, float64(leader.LoadTime.Milliseconds())/1000
+	if s.Loading {
+		c.note(Moving, s.Leader+" is loading Sessions: their devices can connect when it has finished")
+	}
 	var late []string
 	for _, id := range ids {
 		o := Copy{Node: id.Node().Name(), State: Down}

@@ -29,6 +29,7 @@ func TestHealth(t *testing.T) {
 			t.Members = append(t.Members, placement.Member{ID: "d/1"})
 			l["d/1"] = Local{Copies: map[int]LocalCopy{0: {Trouble: "full"}}}
 		},
+		"moving current 1":  change("a/1", func(c *LocalCopy) { c.Loading, c.Applied, c.CaughtUp = true, 11, c.Voters }),
 		"healthy current 2": change("a/1", func(c *LocalCopy) { c.Applied, c.CaughtUp = 12, c.Voters }),
 	} {
 		table, l := placement.NewTable([]placement.Member{{ID: "a/1"}, {ID: "b/1"}, {ID: "c/1"}}, 1), locals{}

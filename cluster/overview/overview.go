@@ -56,6 +56,9 @@ type Shard struct {
 	Leader  string `json:"leader" doc:"Empty if there is none."`
 	Refused uint64 `json:"refused" doc:"Writes refused for want of a majority, since its nodes were started."`
 	Copies  []Copy `json:"copies"`
+
+	Loading     bool    `json:"loading" doc:"The leader still reads the shard's Sessions, and takes no clients."`
+	LoadSeconds float64 `json:"load_seconds,omitempty" doc:"How long the leader took from its election until it took clients."`
 }
 
 // Copy is a shard on one node.
@@ -81,4 +84,6 @@ type LocalCopy struct {
 	Trouble  string             `json:"trouble,omitempty"`
 	Refused  uint64             `json:"refused,omitempty"`
 	LastSync time.Time          `json:"last_sync,omitzero"`
+	Loading  bool               `json:"loading,omitempty"`
+	LoadTime time.Duration      `json:"load_time,omitempty"`
 }

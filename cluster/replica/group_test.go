@@ -363,3 +363,21 @@ func TestEmptyDiskDoesNotVote(t *testing.T) {
 		wantValue(t, c.next(first), "k", "1")
 	})
 }
+
+func TestStatusTellsOfLoading(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		g := first.node.groups[0]
+		time.Sleep(time.Minute)
+		if s := g.Status(); !s.Loading || s.LoadTime != 0 {
+			t.Errorf("before Loaded: got %+v, want Loading and no LoadTime", s)
+		}
+		first.Loaded()
+		time.Sleep(time.Minute)
+		if s := g.Status(); s.Loading || s.LoadTime.Truncate(time.Minute) != time.Minute {
+			t.Errorf("after Loaded: got %+v, want a LoadTime of a minute", s)
+		}
+		if s := c.others(first.node)[0].groups[0].Status(); s.Loading || s.LoadTime != 0 {
+			t.Errorf("follower: got %+v, want neither Loading nor a LoadTime", s)
+		}
+	})
+}

@@ -98,7 +98,7 @@ func (m *member) serveTenure(t *tenure, number uint64) (h *handOver, err error) 
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		defer stop()
-		err = m.group.serve(ctx, shard.Tenure{Shard: m.group.shard, Term: number, Store: store, Holds: t.holds})
+		err = m.group.serve(ctx, shard.Tenure{Shard: m.group.shard, Term: number, Store: store, Holds: t.holds, Loaded: t.loaded})
 	})
 	h = m.awaitHandOver(ctx)
 	stop()

@@ -26,6 +26,9 @@ type Status struct {
 	Trouble   string    // what is wrong with the disk or the clock; "" if nothing is
 	Stopped   bool      // because of that it stores no entries
 	Members   []Member
+
+	Loading  bool          // it has a Tenure, but takes no clients yet
+	LoadTime time.Duration // from its election until it took clients; 0 while Loading, or without a Tenure
 }
 
 // Member describes one of a shard's copies. Only the leader knows more than ID and Voter.
@@ -46,6 +49,12 @@ func (g *Group) Status() Status {
 		Shard: g.shard, Role: strings.ToLower(state.String()), Leader: string(m.Leader()), Serving: t != nil && t.until.Load() != 0,
 		Term: m.CurrentTerm(), LastIndex: m.LastIndex(), Applied: m.machine.applied.Load(),
 		Refused: g.refused.Load(), Trouble: m.trouble().String(), Stopped: m.disabled() != nil,
+	}
+	if s.Serving {
+		took := t.loadTime.Load()
+		if s.Loading = took == nil; took != nil {
+			s.LoadTime = *took
+		}
 	}
 	committed := max(m.CommitIndex(), m.committed.Load(), s.Applied)
 	s.Lag = committed - s.Applied
@@ -97,6 +106,7 @@ func (h *Host) Measure(set *metric.Set) {
 	troubled := set.Gauge("shard_trouble", "1 if this node's copy has trouble with its disk or the clock.", "shard")
 	lag := set.Gauge("shard_lag_entries", "Committed entries of the log that this copy lacks. On the leader: that the slowest copy lacks.", "shard")
 	synced := set.Gauge("shard_last_sync_timestamp_seconds", "When this node last forced entries of the shard onto its disk.", "shard")
+	load := set.Gauge("shard_load_seconds", "How long this node took from its election until it served the shard. 0 while it does not serve it.", "shard")
 	refused := set.Counter("shard_refused_total", "Batches of writes that failed because no majority had confirmed them.", "shard")
 	tenures := set.Counter("shard_leaderships_total", "How often this node has begun to serve the shard.", "shard")
 	snapshots := set.Counter("shard_snapshots_total", "Whole copies of the shard that this node has received.", "shard")
@@ -112,6 +122,7 @@ func (h *Host) Measure(set *metric.Set) {
 		troubled.Add(one[s.Trouble != ""], n)
 		lag.Count(s.Lag, n)
 		synced.Add(float64(max(s.LastSync.UnixMilli(), 0))/1000, n)
+		load.Add(s.LoadTime.Seconds(), n)
 		refused.Count(s.Refused, n)
 		tenures.Count(g.tenures.Load(), n)
 		snapshots.Count(g.snapshots.Load(), n)

@@ -15,19 +15,25 @@ type tenure struct {
 	ctx    context.Context // ends with the tenure, after holds has become false
 	cancel context.CancelCauseFunc
 	slept  time.Duration // how long the machine had been suspended before the tenure, at most
+	began  time.Duration // uptime at which the election was won
 
 	mu    sync.Mutex   // held while until is changed
 	until atomic.Int64 // uptime at which the lease must be renewed; 0 after the end
 	wall  atomic.Int64 // the same by the wall clock, in ns since 1970
 	full  atomic.Bool
+
+	loadTime atomic.Pointer[time.Duration] // from began until clients could reach the shard; nil before
 }
 
 func (m *member) newTenure(term uint64) *tenure {
-	t := &tenure{m: m, term: term}
+	t := &tenure{m: m, term: term, began: uptime()}
 	_, t.slept = suspended()
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	return t
 }
+
+// loaded implements shard.Tenure.Loaded.
+func (t *tenure) loaded() { t.loadTime.Store(new(uptime() - t.began)) }
 
 // holds implements shard.Tenure.Holds.
 //

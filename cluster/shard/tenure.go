@@ -19,6 +19,8 @@ type Tenure struct {
 	// frozen for a minute. Once false it stays false, and the Tenure ends. It costs a reading of the clock,
 	// and is safe for concurrent use.
 	Holds func() bool
+	// Loaded must be called once, when clients can reach the shard. Until then operators see it as loading.
+	Loaded func()
 }
 
 // ServeFunc serves a shard until ctx ends, and returns when it no longer uses the Store. If t.Holds is

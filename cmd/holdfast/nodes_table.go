@@ -59,6 +59,9 @@ func printShards(w io.Writer, shards []overview.Shard) {
 				synced = c.LastSync.Format(time.RFC3339)
 			}
 		}
+		if s.Loading {
+			s.Leader += ",loading"
+		}
 		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\n", s.Shard, cmp.Or(s.Leader, "-"), synced, s.Refused, cmp.Or(strings.Join(others, ", "), "-"))
 	}
 }
