@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -380,4 +381,34 @@ func TestStatusTellsOfLoading(t *testing.T) {
 			t.Errorf("follower: got %+v, want neither Loading nor a LoadTime", s)
 		}
 	})
+}
+
+// A Broker keeps the time of day with which it began. Were it to store when its clients left, the next leader
+// would find their Sessions expired.
+func TestMostClocksAreSetForward(t *testing.T) {
+	for _, name := range []string{"followers", "all", "all, and the leader knows"} {
+		t.Run(name, func(t *testing.T) {
+			withLeader(t, func(t *testing.T, c *testCluster, first served) {
+				for _, n := range c.others(first.node) {
+					n.skew.Store(int64(time.Hour))
+				}
+				if name != "followers" {
+					first.node.skew.Store(int64(time.Hour))
+				}
+				if name == "all, and the leader knows" {
+					for _, n := range c.others(first.node) {
+						first.node.groups[0].member.Load().clocks.note(raft.ServerID(n.id), uint64(time.Now().Add(time.Hour).UnixMilli()))
+					}
+				}
+				next := c.next(first)
+				if why := context.Cause(first.ctx); !errors.Is(why, errClocksSet) {
+					t.Errorf("the Tenure has ended with %q, want it lost, so that it writes nothing more", why)
+				}
+				if time.Sleep(5 * DefaultTimeout); !next.Holds() || next.node.skew.Load() == 0 {
+					t.Errorf("got a Tenure on %s, holding %v, want one that lasts, with the new time", next.node.name, next.Holds())
+				}
+				wantValue(t, next, "before", "1")
+			})
+		})
+	}
 }

@@ -88,6 +88,9 @@ func (m *member) serveTenure(t *tenure, number uint64) (h *handOver, err error) 
 	if m.shouldYield() {
 		return new(handOver), nil
 	}
+	// The Store and the Broker read the time of day once, and then follow the uptime.
+	wall, since := m.cfg.wall().Round(0), uptime()
+	clock := func() time.Time { return wall.Add(uptime() - since) }
 	store, err := m.data.Lead(t)
 	if err != nil {
 		return nil, err
@@ -100,14 +103,18 @@ func (m *member) serveTenure(t *tenure, number uint64) (h *handOver, err error) 
 		defer stop()
 		err = m.group.serve(ctx, shard.Tenure{Shard: m.group.shard, Term: number, Store: store, Holds: t.holds, Loaded: t.loaded})
 	})
-	h = m.awaitHandOver(ctx)
+	h = m.awaitHandOver(ctx, clock)
+	if m.offset(clock()) < 0 || m.cfg.wall().Sub(clock()) > maxSkew { // the others' clocks may have jumped since it last heard them
+		t.End(errClocksSet) // in good order it would store that its clients left long ago
+	}
 	stop()
 	serving.Wait()
 	return h, err
 }
 
-// awaitHandOver blocks until the leadership should be passed on. It returns nil if ctx ends first.
-func (m *member) awaitHandOver(ctx context.Context) *handOver {
+// awaitHandOver blocks until the leadership should be passed on. It returns nil if ctx ends first, or if the
+// Tenure's clock is behind the majority's and this node can begin another with the right time.
+func (m *member) awaitHandOver(ctx context.Context, clock func() time.Time) *handOver {
 	tick := time.NewTicker(m.cfg.tick())
 	defer tick.Stop()
 	for {
@@ -119,6 +126,9 @@ func (m *member) awaitHandOver(ctx context.Context) *handOver {
 		case <-tick.C:
 			if m.shouldYield() {
 				return new(handOver)
+			}
+			if m.offset(clock()) < 0 && m.aheadOfMajority() == 0 {
+				return nil
 			}
 		case h := <-m.handOvers:
 			if _, ok := m.successor(h.to); ok {

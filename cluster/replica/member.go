@@ -173,11 +173,18 @@ func (m *member) examine() (t trouble) {
 // aheadOfMajority returns by how much a leader's wall clock is ahead of one on which a majority of the
 // voters agrees without it. It returns 0 if there is no such majority. A voter that is down counts with the
 // clock that it last had: the other two could not tell who is right.
-func (m *member) aheadOfMajority() time.Duration {
-	voters, wall := m.voters(), m.cfg.wall()
+func (m *member) aheadOfMajority() time.Duration { return m.offset(m.cfg.wall()) }
+
+// offset is aheadOfMajority for any clock that shows wall now.
+func (m *member) offset(wall time.Time) time.Duration {
+	voters := m.voters()
 	var skews []time.Duration
 	for _, id := range voters {
-		if skew := m.clocks.skew(id, wall); skew.Abs() > maxSkew {
+		skew := m.clocks.skew(id, wall)
+		if id == m.id {
+			skew = m.cfg.wall().Sub(wall.Round(0)) // Round drops the monotonic reading
+		}
+		if skew.Abs() > maxSkew {
 			skews = append(skews, skew)
 		}
 	}
