@@ -58,7 +58,8 @@ func (c *Cluster) cutLink() string {
 	if !sidelined {
 		return ""
 	}
-	return fmt.Sprintf("%s cannot reach %s, though other nodes can, and leaves its shards to them: repair the network", c.cfg.Node, own.Misses[0].Name())
+	return fmt.Sprintf("%s cannot reach %s, though other nodes can, and leaves its shards to them: repair the network, or do what cluster_link_refused in the log says",
+		c.cfg.Node, own.Misses[0].Name())
 }
 
 // stepAside hands over what this node leads while one of its links is down. It does not wait for an order,

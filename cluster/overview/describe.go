@@ -53,7 +53,7 @@ func Of(cluster, node string, t *placement.Table, locals map[placement.NodeID]Lo
 // remedy says what to do about a node that is down.
 func (c *Cluster) remedy(name string, members int) string {
 	if c.Health == Unavailable || c.Coordinator == "" {
-		return "start it, and keep its data, which the others may need"
+		return "start it, and keep its data, which the others may need. If too few disks are left for a majority, restore a backup"
 	}
 	if members <= placement.Copies {
 		return "start it, or another machine under its name, with an empty disk if need be"

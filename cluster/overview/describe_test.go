@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/placement"
 )
@@ -50,6 +51,15 @@ func TestHealth(t *testing.T) {
 		}
 		if got := fmt.Sprint(c.Health, " ", c.Shards[0].Copies[2].State, " ", c.Nodes[2].Lag); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestLastSync(t *testing.T) {
+	copies := []Copy{{Node: "a", LastSync: time.Unix(1, 0)}, {Node: "b", LastSync: time.Unix(2, 0)}, {Node: "c"}}
+	for leader, want := range map[string]int64{"a": 1, "": 2} {
+		if got := (Shard{Leader: leader, Copies: copies}).LastSync().Unix(); got != want {
+			t.Errorf("leader %q: got %d, want %d", leader, got, want)
 		}
 	}
 }

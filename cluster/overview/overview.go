@@ -61,6 +61,16 @@ type Shard struct {
 	LoadSeconds float64 `json:"load_seconds,omitempty" doc:"How long the leader took from its election until it took clients."`
 }
 
+// LastSync returns when the leader last forced a write onto its disk, or any copy if there is no leader.
+func (s Shard) LastSync() (last time.Time) {
+	for _, c := range s.Copies {
+		if (s.Leader == "" || c.Node == s.Leader) && c.LastSync.After(last) {
+			last = c.LastSync
+		}
+	}
+	return last
+}
+
 // Copy is a shard on one node.
 type Copy struct {
 	Node     string    `json:"node"`

@@ -48,6 +48,9 @@ func printShards(w io.Writer, shards []overview.Shard) {
 	fmt.Fprintln(w, "\nSHARD\tLEADER\tLAST SYNC\tREFUSED\tOTHER COPIES")
 	for _, s := range shards {
 		synced := "-"
+		if last := s.LastSync(); !last.IsZero() {
+			synced = last.Format(time.RFC3339)
+		}
 		var others []string
 		for _, c := range s.Copies {
 			switch {
@@ -55,8 +58,6 @@ func printShards(w io.Writer, shards []overview.Shard) {
 				others = append(others, fmt.Sprintf("%s %s (lag %d)", c.Node, c.State, c.Lag))
 			case c.Node != s.Leader:
 				others = append(others, c.Node+" "+c.State)
-			case !c.LastSync.IsZero():
-				synced = c.LastSync.Format(time.RFC3339)
 			}
 		}
 		if s.Loading {
