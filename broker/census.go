@@ -44,12 +44,14 @@ func (c *census) begin(st Store, boxes []restoredBox) {
 	if !ok || len(boxes) == 0 {
 		return
 	}
-	slices.SortFunc(boxes, func(x, y restoredBox) int { return cmp.Compare(x.box, y.box) })
-	c.newest, c.taken = boxes[len(boxes)-1].box, make(map[Mailbox]struct{})
+	byNumber := func(x, y restoredBox) int { return cmp.Compare(x.box, y.box) }
+	c.newest, c.taken = slices.MaxFunc(boxes, byNumber).box, make(map[Mailbox]struct{})
 	c.running.Go(func() {
 		i := 0
+		sort := sync.OnceFunc(func() { slices.SortFunc(boxes, byNumber) }) // not now: clients wait for the start
 		// After an error some mailboxes stay uncounted. The Store has logged the reason.
 		_ = counter.CountMailboxes(c.ctx, func(mb Mailbox, entries, bytes int) {
+			sort()
 			for i < len(boxes) && boxes[i].box < mb {
 				i++
 			}

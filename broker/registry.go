@@ -62,6 +62,21 @@ func (a *App) register(s *Session) {
 	sh.m[s.clientID] = s
 }
 
+// registerAll is register for many. An empty registry gets its final size at once.
+func (a *App) registerAll(all []*Session) {
+	for i := range a.shards {
+		sh := &a.shards[i]
+		sh.mu.Lock()
+		if len(sh.m) == 0 {
+			sh.m = make(map[string]*Session, len(all)/sessionShards)
+		}
+		sh.mu.Unlock()
+	}
+	for _, s := range all {
+		a.register(s)
+	}
+}
+
 // find returns the Session of a Client Identifier if it is in RAM, else nil.
 func (a *App) find(clientID string) *Session {
 	sh := a.shard(clientID)

@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"iter"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -15,7 +17,7 @@ func (b *Broker) Restore(progress func(records int)) error {
 	if progress == nil {
 		progress = func(int) {}
 	}
-	r := restorer{broker: b, now: b.deadlines.wallNow(), inherited: make(map[Mailbox]uint64)}
+	r := restorer{broker: b, now: b.deadlines.wallNow(), inherited: make(map[Mailbox]uint64), sleepers: make(map[*App][]*Session)}
 	n := 0
 	note := func() {
 		if n++; n%restoreNotice == 0 {
@@ -29,6 +31,7 @@ func (b *Broker) Restore(progress func(records int)) error {
 	if err != nil {
 		return err
 	}
+	r.enrol()
 	if err := b.restoreRetained(note); err != nil {
 		return err
 	}
@@ -64,7 +67,9 @@ type restorer struct {
 	boxes  []restoredBox // of sleeping Sessions
 	scans  []sharedScan  // stored, and yet to run
 
-	inherited map[Mailbox]uint64 // the last entry that was owed to an older Session
+	inherited map[Mailbox]uint64  // the last entry that was owed to an older Session
+	sleepers  map[*App][]*Session // that stay in RAM, and wait for enrol
+	app       *App                // of the last record
 }
 
 type deadSession struct {
@@ -96,31 +101,65 @@ func (r *restorer) session(key SessionKey, rec *SessionRecord) {
 		lost.KeepFor = max(lost.KeepFor, r.broker.cfg.inboxExpiry())
 		r.lost = append(r.lost, lostSession{key, &lost})
 	}
-	a := r.broker.App(key.App)
+	if r.app == nil || r.app.name != key.App {
+		r.app = r.broker.App(key.App)
+	}
+	a := r.app
+	indexed := slices.ContainsFunc(rec.Subscriptions, func(sub Subscribe) bool { return !a.logged(&sub) })
+	if !indexed && rec.Will == nil { // it can stay in the Store alone
+		r.shelve(a, rec)
+		return
+	}
 	s := &Session{app: a, clientID: key.ClientID, state: asleep, expiry: rec.Expiry, facts: uncounted}
 	s.box = box{id: rec.Mailbox, next: max(rec.Next, 1)}
 	s.slept = uint32(rec.SleptAt / 1000)
 	if rec.Mail {
 		s.facts |= hasMail
 	}
-	for i := range rec.Subscriptions {
-		if !a.logged(&rec.Subscriptions[i]) {
-			s.subs = rec.Subscriptions
-			s.index(&rec.Subscriptions[i])
-		}
+	if indexed {
+		s.subs = rec.Subscriptions
 	}
-	if s.subs == nil && rec.Will == nil { // it can stay in the Store alone
-		r.shelve(a, rec)
-		return
-	}
-	r.boxes = append(r.boxes, restoredBox{box: rec.Mailbox, session: s})
-	r.broker.withScratch(func(sc *Scratch) {
-		a.usage.sessions.Add(1)
-		a.register(s)
-		r.ends = earlier(r.ends, s.ends())
-	})
+	r.sleepers[a] = append(r.sleepers[a], s)
+	r.ends = earlier(r.ends, s.ends())
 	if rec.Will != nil {
 		r.wills = append(r.wills, s)
+	}
+}
+
+// enrol puts the sleepers into the registry and the index. It has waited for the last record, because
+// growing those step by step costs more than filling them.
+func (r *restorer) enrol() {
+	for a, all := range r.sleepers {
+		a.usage.sessions.Add(int64(len(all)))
+		a.registerAll(all)
+		a.index.Reserve(func(yield func(string) bool) {
+			for _, sub := range a.indexed(all) {
+				if !yield(sub.TopicFilter) {
+					return
+				}
+			}
+		})
+		for s, sub := range a.indexed(all) {
+			s.index(sub)
+		}
+		r.boxes = slices.Grow(r.boxes, len(all))
+		for _, s := range all {
+			r.boxes = append(r.boxes, restoredBox{box: s.box.id, session: s})
+		}
+	}
+	r.sleepers = nil
+}
+
+// indexed yields the subscriptions of restored Sessions that belong in the index.
+func (a *App) indexed(all []*Session) iter.Seq2[*Session, *Subscribe] {
+	return func(yield func(*Session, *Subscribe) bool) {
+		for _, s := range all {
+			for i := range s.subs {
+				if !a.logged(&s.subs[i]) && !yield(s, &s.subs[i]) {
+					return
+				}
+			}
+		}
 	}
 }
 

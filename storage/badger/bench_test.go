@@ -246,3 +246,33 @@ func BenchmarkOpenSessions(b *testing.B) {
 	}
 	runtime.KeepAlive(s)
 }
+
+// BenchmarkRestore loads what one of 16 shards has of a million Sessions.
+func BenchmarkRestore(b *testing.B) {
+	const n = 62_500
+	o := Options{Dir: b.TempDir(), MaxPending: 1 << 30, hooks: hooks{memTable: memTableSize, noScan: true}}
+	s, c := openForTest(b, o), newCommitCount(n)
+	for i := range n {
+		id := fmt.Sprintf("device-%08d", i*7919%n) // mailboxes are not in the order of names
+		s.SaveSession(broker.SessionKey{App: "default", ClientID: id}, &broker.SessionRecord{
+			Mailbox: s.NewMailbox(), Expiry: 3600, Next: 1, Head: 1, SleptAt: time.Now().UnixMilli(),
+			Subscriptions: []broker.Subscribe{{TopicFilter: "devices/" + id + "/inbox", Options: topic.NewOptions(1, false, false, 0)}},
+		}, c)
+	}
+	<-c.done
+	if err := s.Close(); err != nil {
+		b.Fatal(err)
+	}
+	s = openForTest(b, o)
+	b.ReportAllocs()
+	for b.Loop() {
+		leader := broker.New(broker.Config{Store: s})
+		if err := leader.Restore(nil); err != nil || leader.Stats().Sessions != n {
+			b.Fatalf("got %d Sessions and %v, want %d", leader.Stats().Sessions, err, n)
+		}
+		leader.Close()
+	}
+	if err := s.Close(); err != nil {
+		b.Fatal(err)
+	}
+}

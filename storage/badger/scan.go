@@ -78,12 +78,13 @@ func (s *Store) isClosed() bool {
 // broker never learns about these Sessions, so it will not delete them.
 func (s *Store) scanExpired(txn *bdb.Txn, p *pace) error {
 	now := s.clock.base
+	latest := uint64(now/1000) + uint64(recordSlack/time.Second) // see recordUntil
 	for _, kind := range []byte{kindSession, kindLongSession} {
 		err := s.each(txn, []byte{kind}, func(key, value []byte, item *bdb.Item) error {
 			if err := p.step(); err != nil {
 				return err
 			}
-			if item.ExpiresAt() == 0 {
+			if until := item.ExpiresAt(); until == 0 || until > latest {
 				return nil
 			}
 			_, r, err := s.clock.record(key, value)
