@@ -23,6 +23,19 @@ type feed struct {
 	views    [shard.Max]*view
 }
 
+// build applies a frame if it is a change to a view that is not complete yet. Such a view is not in the
+// table, and only the reader of the feed knows it.
+func (from *feed) build(kind byte, f fields) (built bool, err error) {
+	if kind != frameChange {
+		return false, nil
+	}
+	n := f.below(len(from.views))
+	if v := from.views[n]; f.err == nil && v != nil && !v.ready {
+		return true, v.change(n, &f)
+	}
+	return false, nil
+}
+
 // target is where the messages for a shard go. The zero value means nowhere at present.
 type target struct {
 	via  sink

@@ -88,6 +88,9 @@ func (r *Router) runUplink(ctx context.Context, node shard.Node, routes, message
 
 func (u *uplink) takeRoute(kind byte, f *fields) error {
 	r := u.router
+	if built, err := u.build(kind, *f); built { // a large shard has many such frames, and each lock would stop all publishers
+		return err
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	changed, err := r.table.take(&u.feed, kind, f, r.now())
