@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
@@ -15,10 +16,12 @@ import (
 // connect at once.
 const (
 	gcPercent    = 50               // growth of a large live heap before a collection, in percent
+	gcLoading    = 150              // the same while a shard is loaded
 	gcHeadroom   = 16 << 20         // growth of a small live heap before a collection, in bytes
 	paceInterval = time.Second / 5  // time between two looks at the collector
 	busyCycles   = 2                // this many collections in that time are too many
 	calmLooks    = 50               // after this many looks without a collection, growth goes back to gcPercent
+	loadedLooks  = 5                // for this many looks after a load its routes are spread, and its devices connect
 	trimInterval = time.Second      // time between two looks at what could be given back
 	trimAgain    = 30 * time.Second // least time between two trims, unless the live heap has grown much since
 	trimSlack    = 8                // a trim is worth it when an eighth of the memory is slack
@@ -27,7 +30,7 @@ const (
 
 // keepHeapLean sets how eagerly the heap is collected, unless the operator has set GOGC. It also
 // gives memory back to the system when the node is quiet after a burst. It returns when ctx ends.
-func keepHeapLean(ctx context.Context, engine *netloop.Engine) {
+func keepHeapLean(ctx context.Context, engine *netloop.Engine, shards *loads) {
 	p := pacer{percent: gcPercent, fixed: os.Getenv("GOGC") != ""}
 	p.set(gcPercent)
 	tick := time.NewTicker(paceInterval)
@@ -37,7 +40,12 @@ func keepHeapLean(ctx context.Context, engine *netloop.Engine) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-shards.begun:
+			p.set(p.loading())
 		case now := <-tick.C:
+			if shards.running.Load() > 0 {
+				continue
+			}
 			h := readHeap()
 			p.set(p.next(h))
 			if t.looks(now) && t.due(now, engine.Stats().TurnTime, h) {
@@ -46,6 +54,22 @@ func keepHeapLean(ctx context.Context, engine *netloop.Engine) {
 			}
 		}
 	}
+}
+
+// loads tells keepHeapLean that a new leader reads its Sessions. It is safe for concurrent use.
+type loads struct {
+	running atomic.Int32
+	begun   chan struct{} // has space for one
+}
+
+// begin counts a load until end is called.
+func (l *loads) begin() (end func()) {
+	l.running.Add(1)
+	select {
+	case l.begun <- struct{}{}:
+	default:
+	}
+	return func() { l.running.Add(-1) }
 }
 
 // pacer decides how much the heap may grow before it is collected. While connections come in, it
@@ -57,6 +81,15 @@ type pacer struct {
 	live    uint64 // at the last look
 	cycles  uint64 // of the collector, at the last look
 	calm    int    // looks in a row without collections
+	loaded  int    // looks until the percentage of a load ends
+}
+
+// loading returns the percentage to use while a shard is loaded. A collection would find little, and devices
+// would wait for it. One of three nodes gets half as many Sessions again, so its heap is about to grow nearly
+// that far anyway.
+func (p *pacer) loading() int {
+	p.loaded = loadedLooks
+	return max(p.percent, gcLoading)
 }
 
 // next returns the percentage to use until the next look.
@@ -69,6 +102,10 @@ func (p *pacer) next(h heap) int {
 		p.calm++
 	}
 	switch {
+	case p.loaded > 0:
+		if p.loaded--; p.loaded == 0 {
+			return gcPercent
+		}
 	case grown, p.calm > calmLooks:
 		return gcPercent
 	case cycles >= busyCycles:

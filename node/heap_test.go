@@ -35,6 +35,20 @@ func TestPacer(t *testing.T) {
 	}
 }
 
+func TestPacerAfterALoad(t *testing.T) {
+	p, h := pacer{percent: gcPercent}, heap{live: 1 << 30}
+	p.percent = p.loading()
+	for i := range loadedLooks {
+		if p.percent != gcLoading {
+			t.Errorf("before look %d: got %d %%, want %d", i, p.percent, gcLoading)
+		}
+		p.percent = p.next(h)
+	}
+	if p.percent != gcPercent {
+		t.Errorf("at the end: got %d %%, want %d", p.percent, gcPercent)
+	}
+}
+
 func TestTrimmer(t *testing.T) {
 	const mib = 1 << 20
 	start := time.Unix(0, 0)
