@@ -62,27 +62,33 @@ func (p *publishing) arrive() Result {
 }
 
 // narrow removes from the matches of m those that the message has not come for. If it has come for a Shared
-// Subscription whose members have left, it goes on to another shard.
-func (p *publishing) narrow(m *Message, to *matches) (handedOn int) {
+// Subscription whose members have left, it goes on to another shard, and so does its repetition. narrow
+// returns how many Shared Subscriptions it has dealt with.
+func (p *publishing) narrow(m *Message, to *matches) (settled int) {
 	in := p.arrival
 	if !in.Subscribers {
 		to.Subs = slices.Delete(to.Subs, 0, len(to.Subs))
 	}
 	to.Shared = slices.Delete(to.Shared, 0, len(to.Shared))
 	for _, filter := range in.Groups {
-		if g := p.App.index.Group(filter); g != nil {
+		if len(p.had) > 0 && p.reachedBox(groupMark(filter)) {
+			settled++
+			continue
+		}
+		_, diverted := in.Note.detourOf(filter)
+		if g := p.App.index.Group(filter); g != nil && !diverted {
 			to.Shared = append(to.Shared, g)
 			continue
 		}
 		p.handAway(filter, m)
-		handedOn++
+		settled++
 	}
 	if m.Retain {
 		for i := range to.Subs {
 			to.Subs[i].Subscriber.supersede(m.TopicName)
 		}
 	}
-	return handedOn
+	return settled
 }
 
 // handAway makes the publisher wait until a member of the group in another shard has the message.

@@ -120,6 +120,10 @@ func (f *Forward) Record(numbers []uint64, c Commit) {
 		f.app.broker.consigned.record(f.stored, numbers, f.Recorded != nil, c)
 		return
 	}
+	if f.Group != "" {
+		f.op.note.recordDetour(f, numbers, c)
+		return
+	}
 	f.app.broker.store.AddPartialReceipt(f.box, f.id, 0, f.remember(numbers), c)
 }
 
@@ -165,5 +169,9 @@ const maxHops = 4
 // handAway gives a message to a member of its Shared Subscription in another shard, because this one has
 // none left. op gets the result.
 func (a *App) handAway(group string, m *Message, hops uint8, op *publishOp) {
-	a.broker.cfg.Router.Forward(&Forward{App: a.name, Message: m.Keep(), Group: group, Hops: hops + 1, Attended: true, app: a, op: op})
+	f := &Forward{App: a.name, Message: m.Keep(), Group: group, Hops: hops + 1, Attended: true, app: a, op: op}
+	if op.note != nil {
+		op.note.divert(f)
+	}
+	a.broker.cfg.Router.Forward(f)
 }

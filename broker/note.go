@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/missed"
@@ -15,7 +16,8 @@ import (
 //
 // Its parts are values under the App "", at "once:KEY/PART": the ticket (8 bytes), a number for the attempt
 // (8), and the mailboxes that have the message (8 each), all big endian. Part 0 without mailboxes means that
-// all have it. Other parts count only if they are of the same attempt.
+// all have it. Other parts count only if they are of the same attempt. A Shared Subscription is listed
+// like a mailbox, by its groupMark, since the member that has the message may leave. See also detour.
 type Note struct {
 	Key    string        // where it is stored; a later message may take the place
 	Ticket uint64        // identifies the message
@@ -25,6 +27,8 @@ type Note struct {
 	attempt  uint64
 	complete bool      // an earlier attempt has reached all
 	had      []Mailbox // or these, in order
+
+	detours map[string]detour // of earlier attempts, by their keys
 }
 
 const noteHead = 16
@@ -40,9 +44,23 @@ func (n *Note) prefix() string { return "once:" + n.Key + "/" }
 
 // LoadNote finds out who has the message of n already. Call it before Accept or Publish if the message may
 // be a repetition. done is called as that of Store.Load.
-func (b *Broker) LoadNote(n *Note, done func(error)) {
-	const maxParts = 256
-	b.store.(ValueStore).LoadValues("", n.prefix(), "", maxParts, func(parts []Value, _ bool, err error) {
+func (b *Broker) LoadNote(n *Note, done func(error)) { b.loadNote(n, "", nil, done) }
+
+// loadNote reads the values of n after a key. parts are those that it has read so far.
+func (b *Broker) loadNote(n *Note, after string, parts []Value, done func(error)) {
+	const atOnce = 256
+	b.store.(ValueStore).LoadValues("", n.prefix(), after, atOnce, func(vs []Value, more bool, err error) {
+		for _, v := range vs {
+			if strings.HasPrefix(v.Key, n.detourPrefix()) {
+				n.readDetour(v)
+			} else {
+				parts = append(parts, v)
+			}
+		}
+		if err == nil && more && len(vs) > 0 {
+			b.loadNote(n, vs[len(vs)-1].Key, parts, done)
+			return
+		}
 		if len(parts) > 0 && parts[0].Key == n.prefix()+"0" {
 			n.read(parts)
 		}
@@ -78,6 +96,9 @@ func (n *Note) accept(p *publishing, verdict Interception) Result {
 	p.again = b.missed.Take(n.Ticket, func() uint64 { return n.Ticket }, true, true, b.deadlines.now())
 	op := p.waits()
 	op.finish(Accepted) // the call itself is still waited for
+	if p.arrival != nil {
+		op.note = n
+	}
 	result := p.passOnce(verdict, noteStore{n})
 	for _, who := range p.lack {
 		op.lack(who)

@@ -244,14 +244,15 @@ func (p *publishing) conclude(result Result) Result {
 
 // publishOp is what remains of a publish that waits for Sessions or for the Store.
 type publishOp struct {
-	left    atomic.Int32  // how many things it waits for, including the call of Publish itself
-	worst   atomic.Uint32 // Result
-	done    Completion
-	attempt uint8 // as in Publish
+	left  atomic.Int32  // how many things it waits for, including the call of Publish itself
+	worst atomic.Uint32 // Result
+	done  Completion
+	note  *Note // of a QoS 2 message from the Router; else nil
 
 	from       *Session                // the publisher; nil if nothing must be remembered should the publish be refused
 	msg        *Message                // not borrowed
 	subscribed uint32                  // as in publishing
+	attempt    uint8                   // as in Publish
 	lacking    atomic.Pointer[lacking] // those who will not get it
 
 	receipt    atomic.Pointer[publishReceipt] // stored when all else is done, and waited for as well; nil if none

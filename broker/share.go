@@ -37,7 +37,11 @@ func (p *publishing) offerShared(g *group, it item) Result {
 		if it.qos > 0 && s.in(online|lingering) && s.lasting() && s.extra != nil && !s.extra.safe() {
 			s.saveRecord(nil) // after a crash, a mailbox is scanned only if the record has the subscription
 		}
+		before := len(p.given)
 		r := s.offerLocked(p, &it)
+		if len(p.given) > before && p.op.note != nil {
+			p.gave(groupMark(groupFilter(g)))
+		}
 		s.unlock(p.sc)
 		return r
 	}

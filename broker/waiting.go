@@ -74,6 +74,11 @@ func (s *Session) acceptWaiting(sc *Scratch, it item) bool {
 			op.finish(Accepted)
 			return false
 		}
+		if it.group != nil && op.note != nil {
+			tx := rc.store.Begin()
+			defer rc.store.End(tx)
+			rc.give(groupMark(groupFilter(it.group)), func() {})
+		}
 		queued := false
 		rc.give(s.box.id, func() { queued = s.enqueue(sc, &it, op) })
 		return queued

@@ -23,7 +23,8 @@
 // The messages of one publisher leave in order. Each node gets a message once, with the list of its shards
 // that want it. What a shard has not answered goes to its next leader. QoS 1 may then arrive twice. A QoS 2
 // message has a ticket, which is stored with the publisher's Session before it leaves, and with the message
-// where it arrives: see broker.Note.
+// where it arrives: see broker.Note. A shard that hands it on within a Shared Subscription stores a ticket
+// of its own first.
 //
 // # Wire format
 //

@@ -205,6 +205,7 @@ type client struct {
 
 	mu  sync.Mutex
 	got []string
+	ids []broker.PacketID
 }
 
 func (w *world) connect(n int, prefix string) *client {
@@ -221,7 +222,7 @@ func (w *world) connect(n int, prefix string) *client {
 func (c *client) Deliver(d *broker.Delivery) broker.Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.got = append(c.got, string(d.Message.Payload))
+	c.got, c.ids = append(c.got, string(d.Message.Payload)), append(c.ids, d.PacketID)
 	return broker.Sent
 }
 
