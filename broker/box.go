@@ -16,6 +16,7 @@ const (
 	mailUnrecorded                      // hasMail is not in the stored record yet
 	mayExpire                           // some of its messages may expire
 	overflowing                         // it has an overflow: see trim.go
+	leftGroup                           // it may hold messages of a Shared Subscription that has been removed; not stored
 )
 
 func (f boxFacts) has(any boxFacts) bool { return f&any != 0 }

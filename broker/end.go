@@ -71,7 +71,7 @@ func (s *Session) DropWill(epoch uint64) {
 // only its record says which: see recordRequest.expired.
 func (s *Session) finish(sc *Scratch) {
 	b := s.app.broker
-	if s.asleep() && s.subs.shared() && (s.box.count > 0 || s.facts.has(uncounted)) {
+	if s.asleep() && s.mayOweGroup() && (s.box.count > 0 || s.facts.has(uncounted)) {
 		s.enter(loading)
 		s.unlock(sc)
 		return
@@ -134,7 +134,7 @@ func (s *Session) retire(sc *Scratch) leftovers {
 	left := leftovers{session: s, subs: s.subs, had: s.box, stored: s.box.id != 0 || s.recorded()}
 	s.app.broker.overflows.end(s)
 	s.app.hold(-int(s.box.count), -int(s.box.bytes))
-	if !s.asleep() && s.behind() && s.subs.shared() {
+	if !s.asleep() && s.behind() && s.mayOweGroup() {
 		r := &s.extra.reader
 		c := sharedScan{app: s.app, box: s.box.id, after: ownedAfter(r.loaded, r.dropBefore), until: s.box.next - 1, sent: r.sent}
 		if c.after < c.until { // an empty scan would have the key of the one before it

@@ -50,7 +50,7 @@ func (s *Session) makeRecord() *SessionRecord {
 	if s.lasting() {
 		r.Subscriptions = s.subs.lasting()
 	}
-	if r.Mail || r.Will != nil || subscriptions(r.Subscriptions).shared() { // these outlive the Session
+	if r.Mail || r.Will != nil || subscriptions(r.Subscriptions).shared() || s.facts.has(leftGroup) { // these outlive the Session
 		r.KeepFor = max(s.app.broker.cfg.inboxExpiry(), uint32(min(uint64(s.expiry)+endSlack, NeverExpires-1)))
 	}
 	if s.lasting() {

@@ -19,7 +19,7 @@ const NeverExpires = math.MaxUint32
 // An idle transient Session consists of this struct, its live part and its subscriptions.
 // Everything else is allocated only while it is needed. A sleeping Session has no live part: its
 // state is in the Store, and only what a publish needs is here. A sleeping Session without
-// subscriptions in the index is only in the Store.
+// subscriptions in the index is only in the Store, unless it may owe messages to a group.
 type Session struct {
 	// static
 	app      *App

@@ -36,6 +36,10 @@ func ownedAfter(loaded, dropBefore uint64) uint64 {
 	return max(loaded, max(dropBefore, 1)-1)
 }
 
+// mayOweGroup reports whether the mailbox may hold messages of Shared Subscriptions. They stay there when the
+// client unsubscribes, and go to other members when the Session ends: v5 4.8.2.
+func (s *Session) mayOweGroup() bool { return s.facts.has(leftGroup) || s.subs.shared() }
+
 // scanned records that one scan of the mailbox has finished.
 func (s *Session) scanned() {
 	var heir *Session

@@ -144,3 +144,50 @@ func TestMemberWhoseSubscriptionWasRefusedHandsOnAfterACrash(t *testing.T) {
 		wantPayloads(t, "handed on", r.connect(t, "b", expiry(never)).receive(), 1, 3)
 	})
 }
+
+func (c *client) quitGroup(t *testing.T) {
+	t.Helper()
+	if _, _, err := c.s.Unsubscribe(c.sc, c.epoch, []string{"$share/g/t"}, nil); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFormerMemberHandsOnItsMailbox(t *testing.T) {
+	const messages = 600 // more than a Session has in RAM
+	for name, end := range map[string]func(*testing.T, *testBroker, *client){
+		"DISCONNECT":  func(_ *testing.T, _ *testBroker, a *client) { a.leave(broker.Leave{Expiry: new(uint32)}) },
+		"Clean Start": func(t *testing.T, r *testBroker, _ *client) { r.connect(t, "a", clean) },
+		"Clean Start in its sleep": func(t *testing.T, r *testBroker, a *client) {
+			a.detach()
+			advance(45 * time.Second)
+			r.connect(t, "a", clean)
+		},
+		"expiry": func(_ *testing.T, _ *testBroker, a *client) {
+			a.detach()
+			advance(2 * time.Minute)
+		},
+	} {
+		for qos := broker.QoS(1); qos <= 2; qos++ {
+			t.Run(name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					disk := memory.New()
+					r := restored(t, disk)
+					a := r.connect(t, "a", expiry(60))
+					a.subscribe("$share/g/t", 2)
+					a.detach()
+					r.connect(t, "p").publishAll("t", qos, 1, messages, broker.Accepted)
+					advance(45 * time.Second)
+					r.Close()
+
+					r = restored(t, disk)
+					a, b := r.connect(t, "a", expiry(60), receiveMaximum(1)), r.connect(t, "b", expiry(never))
+					b.subscribe("$share/g/t", 1)
+					a.quitGroup(t)
+					end(t, r, a)
+					first := int(qos) // with QoS 2, the one in flight goes to nobody else: v5 [MQTT-4.8.2-5]
+					wantPayloads(t, "handed on", b.receive(), first, messages)
+				})
+			})
+		}
+	}
+}

@@ -101,6 +101,9 @@ func (s *Session) retreat(sc *Scratch) bool {
 func (s *Session) doze(sc *Scratch) {
 	b := s.app.broker
 	x := s.more()
+	if s.box.count == 0 {
+		s.facts &^= leftGroup
+	}
 	s.saveRecord(nil)
 	if s.begun() || s.facts.has(overflowing) {
 		b.overflows.of(s).sent = x.reader.sent
@@ -124,7 +127,7 @@ func (s *Session) doze(sc *Scratch) {
 	orphan := s.orphaned()
 	s.enter(asleep)
 	switch {
-	case indexed == 0:
+	case indexed == 0 && !s.facts.has(leftGroup): // in the Store alone, it would expire unnoticed
 		s.app.shelve(s, orphan)
 		s.app.usage.sessions.Add(-1)
 		s.app.hold(-int(s.box.count), -int(s.box.bytes))

@@ -188,6 +188,9 @@ func (s *Session) unindex(filters []string) {
 	for _, f := range filters {
 		s.app.removeFromIndex(f, s)
 		gone[f] = true
+		if isShared(f) && s.box.count > 0 {
+			s.facts |= leftGroup
+		}
 	}
 	if b := s.backlog; b != nil {
 		b.jobs = slices.DeleteFunc(b.jobs, func(j retainedJob) bool { return gone[j.sub.TopicFilter] })
