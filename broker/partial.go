@@ -30,7 +30,7 @@ func (p *publishing) storeReceipt(result Result, st receiptStore) {
 		st.RemoveReceipt(p.box, p.PacketID, p.waits())
 	case !result.OK():
 	case len(p.parkedAt) > 0 || p.relayed:
-		rc := &publishReceipt{store: p.sc.broker.store, keeper: st, owner: p.Session, box: p.box, id: p.PacketID, print: p.print}
+		rc := &publishReceipt{store: p.sc.broker.store, keeper: st, owner: p.Session, box: p.box, id: p.PacketID, print: p.print, had: p.had}
 		rc.given.Add(p.given...)
 		if rc.print == 0 {
 			rc.print = p.Message.print()
@@ -60,6 +60,7 @@ type publishReceipt struct {
 	box    Mailbox
 	id     PacketID
 	print  uint64
+	had    []Mailbox // that got the message in an earlier attempt, in order
 
 	mu        sync.Mutex          // guards the fields below
 	given     parts.List[Mailbox] // mailboxes that have the message
@@ -110,8 +111,13 @@ func (r *publishReceipt) noteLocked() {
 	}
 }
 
-// has reports whether mailbox mb has the message.
-func (r *publishReceipt) has(mb Mailbox) bool {
+// has reports whether mailbox mb has that copy of the message. One attempt may bring it several: one for
+// its own subscriptions, and one for each Shared Subscription.
+func (r *publishReceipt) has(mb Mailbox, it *item) bool {
+	if !it.addressed {
+		_, had := slices.BinarySearch(r.had, mb)
+		return had
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.given.Has(mb)

@@ -70,7 +70,7 @@ func (s *Session) acceptWaiting(sc *Scratch, it item) bool {
 			return s.enqueue(sc, &it, op)
 		}
 		s.keepMailbox()
-		if rc.has(s.box.id) { // unknown when the message was offered
+		if rc.has(s.box.id, &it) { // unknown when the message was offered
 			op.finish(Accepted)
 			return false
 		}

@@ -262,3 +262,32 @@ func TestLongFanOutKeepsTheLink(t *testing.T) {
 		s.has("x")
 	})
 }
+
+// After a change of leader, both copies wait until the Session's record is read.
+func TestWaitingMessageComesForEachSubscription(t *testing.T) {
+	for _, other := range []string{"t", "$share/other/t"} {
+		inWorld(t, func(w *world) {
+			w.connect(1, "g").subscribe(testGroup).subscribe(other).leave(3600)
+			w.depose(1)
+			w.lead(1, 1)
+			pass(lease)
+			w.connect(0, "p").sendOnce(false).is(w.t, broker.Accepted)
+			w.connect(1, "g").has("x", "x")
+		})
+	}
+}
+
+func TestFullSessionGetsAMessageForEachSubscription(t *testing.T) {
+	inWorld(t, func(w *world) {
+		c := w.crowd("g", testGroup).subscribe("t")
+		o := w.connect(0, "p").sendOnce(false)
+		o.is(w.t, broker.Pending)
+		for _, id := range c.ids {
+			c.Session.Ack(c.sc, c.Epoch, id)
+		}
+		o.is(w.t, broker.Accepted)
+		if got := len(slices.DeleteFunc(c.received(), func(s string) bool { return s != "x" })); got != 2 {
+			w.t.Errorf("got %d copies, want 2", got)
+		}
+	})
+}
