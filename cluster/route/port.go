@@ -40,6 +40,10 @@ var _ broker.Router = (*Port)(nil)
 // close it before the Broker, and before it opens another one for the shard.
 func (r *Router) Open(t shard.Tenure) *Port {
 	p := &Port{router: r, tenure: t, ledger: newLedger(t.Shard, r.cfg.Shards, t.Term, r.now())}
+	r.mu.RLock()
+	routes := len(r.table.views[t.Shard].exact) // the last leader had about as many
+	r.mu.RUnlock()
+	p.ledger.exact = make(map[uint64]uint32, routes)
 	p.intake.init(t, r.cfg.Shards)
 	p.out = dispatcher{table: r.table, held: make(map[string]*line), outbox: outbox{
 		shard: t.Shard, term: t.Term, holds: t.Holds, counts: &r.counts, lanes: make([]lane, r.cfg.Shards), open: make(map[uint64]*parcel),

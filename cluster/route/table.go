@@ -23,15 +23,16 @@ type feed struct {
 	views    [shard.Max]*view
 }
 
-// build applies a frame if it is a change to a view that is not complete yet. Such a view is not in the
-// table, and only the reader of the feed knows it.
+// build does what a frame asks of a view that is not complete yet, and reports whether that was all. Such a
+// view is not in the table, and only the reader of the feed knows it.
 func (from *feed) build(kind byte, f fields) (built bool, err error) {
-	if kind != frameChange {
-		return false, nil
-	}
 	n := f.below(len(from.views))
-	if v := from.views[n]; f.err == nil && v != nil && !v.ready {
+	switch v := from.views[n]; {
+	case f.err != nil || v == nil || v.ready:
+	case kind == frameChange:
 		return true, v.change(n, &f)
+	case kind == frameReady:
+		v.fill()
 	}
 	return false, nil
 }
@@ -68,6 +69,7 @@ func (t *table) take(from *feed, kind byte, f *fields, now time.Duration) (chang
 	case kind == frameChange:
 		return shard.Only(n), v.change(n, f)
 	case kind == frameReady:
+		v.fill()
 		if v.ready = true; v.term >= t.views[n].term {
 			t.adopt(n, v, now)
 		}

@@ -31,6 +31,7 @@ type view struct {
 	ready   bool // it is complete
 
 	exact  map[uint64]struct{}
+	first  []uint64 // what exact gets once the view is complete and its size is known
 	apps   map[string]*index
 	wide   int // filters in apps
 	groups map[*topic.Group[bool]]members
@@ -66,7 +67,7 @@ func (v *view) change(n int, f *fields) error {
 		return f.err
 	case v.ready && number != v.version+1, !v.ready && number != 0:
 		return errOutOfOrder
-	case len(v.exact)+v.wide > maxRoutes || len(v.apps) > maxApps:
+	case len(v.exact)+len(v.first)+v.wide > maxRoutes || len(v.apps) > maxApps:
 		return errTooManyRoutes
 	case text != "" && weight == 0:
 		v.remove(app, text)
@@ -74,11 +75,25 @@ func (v *view) change(n int, f *fields) error {
 		v.add(app, members{group: text, shard: n, connected: weight - 1})
 	case weight == 0:
 		delete(v.exact, hash)
+	case !v.ready:
+		v.first = append(v.first, hash)
 	default:
 		v.exact[hash] = struct{}{}
 	}
 	v.version = max(v.version, number)
 	return nil
+}
+
+// fill moves the first hashes into exact. It does nothing when called again.
+func (v *view) fill() {
+	if v.first == nil {
+		return
+	}
+	v.exact = make(map[uint64]struct{}, len(v.first))
+	for _, hash := range v.first {
+		v.exact[hash] = struct{}{}
+	}
+	v.first = nil
 }
 
 func (v *view) add(app string, m members) {

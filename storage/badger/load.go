@@ -46,9 +46,12 @@ func (s *Store) loadSession(txn *bdb.Txn, key broker.SessionKey) (*broker.Sessio
 }
 
 // expired reports whether the Session of r has expired.
-func (s *Store) expired(r *broker.SessionRecord) bool {
+func (s *Store) expired(r *broker.SessionRecord) bool { return endedBy(r, s.clock.now()) }
+
+// endedBy is expired at a time of the Store's clock.
+func endedBy(r *broker.SessionRecord, now int64) bool {
 	end := r.EndsAt()
-	return end != 0 && end <= s.clock.now()
+	return end != 0 && end <= now
 }
 
 // describe fills in the fields of r that describe its mailbox. It looks for entries from r.Head on:

@@ -88,7 +88,7 @@ func (s *Store) scanExpired(txn *bdb.Txn, p *pace) error {
 				return nil
 			}
 			_, r, err := s.clock.record(key, value)
-			if err == nil && r.EndsAt() != 0 && r.EndsAt() <= now && r.Mailbox != 0 {
+			if err == nil && endedBy(r, now) && r.Mailbox != 0 {
 				s.q.push(&op{kind: opDrop, cost: opCost, mb: r.Mailbox, x: new(opExtra)}, false)
 			}
 			return err

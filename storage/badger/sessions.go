@@ -10,6 +10,7 @@ import (
 // its arguments.
 func (s *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord)) error {
 	return s.whole("sessions", func(txn *bdb.Txn) error {
+		now := s.clock.now()
 		for _, kind := range []byte{kindSession, kindLongSession} {
 			err := s.each(txn, []byte{kind}, func(key, value []byte, _ *bdb.Item) error {
 				if s.deposed() != nil {
@@ -19,7 +20,7 @@ func (s *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord))
 					value = append([]byte(nil), value...) // the Will points into the value
 				}
 				k, r, err := s.clock.record(key, value)
-				if err == nil && !s.expired(r) {
+				if err == nil && !endedBy(r, now) {
 					f(k, r)
 				}
 				return err
