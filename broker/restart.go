@@ -7,6 +7,13 @@ import (
 	"time"
 )
 
+// SessionLender is a Store that can walk over its Sessions without allocating each record. Only a Broker with
+// a Router uses it: the Store of another may be a program's own, which embeds one and replaces Sessions.
+type SessionLender interface {
+	// LendSessions is like Store.Sessions, but overwrites *r after each call. f may keep a copy.
+	LendSessions(f func(key SessionKey, r *SessionRecord)) error
+}
+
 // Restore loads what the Store holds from before: subscriptions of sleeping Sessions, Wills that
 // are due later, and retained messages. It must be called before any other method, and blocks until
 // everything is loaded. progress is called now and then with the number of records read so far; it
@@ -24,7 +31,11 @@ func (b *Broker) Restore(progress func(records int)) error {
 			progress(n)
 		}
 	}
-	err := b.store.Sessions(func(key SessionKey, rec *SessionRecord) {
+	sessions := b.store.Sessions
+	if lender, ok := b.store.(SessionLender); ok && b.cfg.Router != nil {
+		sessions = lender.LendSessions
+	}
+	err := sessions(func(key SessionKey, rec *SessionRecord) {
 		r.session(key, rec)
 		note()
 	})
@@ -82,13 +93,13 @@ type lostSession struct {
 	rec *SessionRecord
 }
 
-// session processes one record.
+// session processes one record, which may be borrowed.
 func (r *restorer) session(key SessionKey, rec *SessionRecord) {
 	if rec.DropBefore != 0 && rec.DropBefore != noSession {
 		r.inherited[rec.Mailbox] = rec.DropBefore - 1
 	}
 	if rec.Expiry == 0 || rec.outlived(r.now.UnixMilli()) {
-		r.dead = append(r.dead, deadSession{key, rec})
+		r.dead = append(r.dead, deadSession{key, new(*rec)})
 		return
 	}
 	if rec.SleptAt == 0 { // its connection ended with the node

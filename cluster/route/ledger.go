@@ -74,7 +74,7 @@ func (l *ledger) count(app, text string, change int) {
 	var f filter
 	var hash uint64
 	var n int
-	if isGroup(text) || strings.ContainsAny(text, "+#") {
+	if isGroup(text) || strings.IndexByte(text, '+') >= 0 || strings.IndexByte(text, '#') >= 0 {
 		f = filter{app, text}
 		n = addTo(l.wide, f, change)
 	} else {

@@ -70,22 +70,33 @@ func (c *clock) appendRecord(b []byte, key broker.SessionKey, r *broker.SessionR
 
 // record decodes a Session's record. The Will's Payload and Properties point into b, which must not
 // change afterwards.
-func (c *clock) record(key []byte, b []byte) (broker.SessionKey, *broker.SessionRecord, error) {
+func (c *clock) record(key []byte, b []byte) (k broker.SessionKey, r *broker.SessionRecord, err error) {
+	r = new(broker.SessionRecord)
+	if err = c.recordInto(&k, r, key, b); err != nil {
+		return k, nil, err
+	}
+	return k, r, nil
+}
+
+// recordInto is record that overwrites k and r. It allocates no name of an App that k has already.
+func (c *clock) recordInto(k *broker.SessionKey, r *broker.SessionRecord, key, b []byte) error {
 	d := decoder{b: b}
-	var k broker.SessionKey
 	version, flags := d.byte(), d.byte()
 	if version != recordVersion || flags&recordReserved != 0 || (flags&recordName != 0) != (key[0] == kindLongSession) {
-		return k, nil, errCorrupt
+		return errCorrupt
 	}
 	if flags&recordName != 0 {
 		k.App, k.ClientID = d.string(), d.string()
 	} else {
-		var err error
-		if k.App, k.ClientID, err = splitName(key); err != nil {
-			return k, nil, err
+		name := decoder{b: key[1:]}
+		if app := name.bytes(); k.App != string(app) {
+			k.App = string(app)
+		}
+		if k.ClientID = string(name.b); name.bad {
+			return errNoKey
 		}
 	}
-	r := &broker.SessionRecord{
+	*r = broker.SessionRecord{
 		Mailbox: broker.Mailbox(d.uvarint()), Expiry: d.uvarint32(), KeepFor: d.uvarint32(), Mail: flags&recordMail != 0, SleptAt: int64(d.uvarint()), Next: d.uvarint(),
 		Head: d.uvarint(), Sent: d.uvarint(), DropBefore: d.uvarint(),
 	}
@@ -101,11 +112,11 @@ func (c *clock) record(key []byte, b []byte) (broker.SessionKey, *broker.Session
 		w := &broker.Will{Delay: time.Duration(d.uvarint()), Expiry: time.Duration(d.uvarint())}
 		var err error
 		if w.Message, err = c.message(d.b); err != nil {
-			return k, nil, err
+			return err
 		}
 		r.Will = w
 	}
-	return k, r, d.err()
+	return d.err()
 }
 
 func decodeSubscriptions(d *decoder) []broker.Subscribe {

@@ -9,7 +9,14 @@ import (
 // Sessions implements broker.Store. It leaves out expired Sessions and corrupt records. f may keep
 // its arguments.
 func (s *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord)) error {
+	return s.LendSessions(func(key broker.SessionKey, r *broker.SessionRecord) { f(key, new(*r)) })
+}
+
+// LendSessions implements broker.SessionLender.
+func (s *Store) LendSessions(f func(key broker.SessionKey, r *broker.SessionRecord)) error {
 	return s.whole("sessions", func(txn *bdb.Txn) error {
+		var k broker.SessionKey
+		r := new(broker.SessionRecord)
 		now := s.clock.now()
 		for _, kind := range []byte{kindSession, kindLongSession} {
 			err := s.each(txn, []byte{kind}, func(key, value []byte, _ *bdb.Item) error {
@@ -19,7 +26,7 @@ func (s *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord))
 				if value[min(1, len(value)-1)]&recordWill != 0 {
 					value = append([]byte(nil), value...) // the Will points into the value
 				}
-				k, r, err := s.clock.record(key, value)
+				err := s.clock.recordInto(&k, r, key, value)
 				if err == nil && !endedBy(r, now) {
 					f(k, r)
 				}

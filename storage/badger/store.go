@@ -76,6 +76,7 @@ type Store struct {
 
 var (
 	_ broker.ValueStore     = (*Store)(nil)
+	_ broker.SessionLender  = (*Store)(nil)
 	_ broker.MailboxCounter = (*Store)(nil)
 )
 
