@@ -45,7 +45,7 @@ var (
 	ErrBehind = errors.New("the other copy is not ready")
 
 	errNoMajority = errors.New("a majority of the shard's copies does not answer")
-	errClocksSet  = errors.New("clocks have been set forward")
+	errClocksSet  = errors.New("clocks have been set forward, or this node's is slow")
 	errSuspended  = errors.New("the machine has been suspended")
 	errClosed     = errors.New("this copy is closed")
 	errDamaged    = errors.New("the copy is damaged")

@@ -103,7 +103,7 @@ func (m *member) serveTenure(t *tenure, number uint64) (h *handOver, err error) 
 		defer stop()
 		err = m.group.serve(ctx, shard.Tenure{Shard: m.group.shard, Term: number, Store: store, Holds: t.holds, Loaded: t.loaded})
 	})
-	h = m.awaitHandOver(ctx, clock)
+	h = m.awaitHandOver(ctx, t, clock)
 	if m.offset(clock()) < 0 || m.cfg.wall().Sub(clock()) > maxSkew { // the others' clocks may have jumped since it last heard them
 		t.End(errClocksSet) // in good order it would store that its clients left long ago
 	}
@@ -112,9 +112,9 @@ func (m *member) serveTenure(t *tenure, number uint64) (h *handOver, err error) 
 	return h, err
 }
 
-// awaitHandOver blocks until the leadership should be passed on. It returns nil if ctx ends first, or if the
-// Tenure's clock is behind the majority's and this node can begin another with the right time.
-func (m *member) awaitHandOver(ctx context.Context, clock func() time.Time) *handOver {
+// awaitHandOver blocks until the leadership should be passed on. It returns nil if ctx ends first. If t's clock
+// is behind the majority's and this node's is right, it ends t, so that another can begin.
+func (m *member) awaitHandOver(ctx context.Context, t *tenure, clock func() time.Time) *handOver {
 	tick := time.NewTicker(m.cfg.tick())
 	defer tick.Stop()
 	for {
@@ -128,6 +128,7 @@ func (m *member) awaitHandOver(ctx context.Context, clock func() time.Time) *han
 				return new(handOver)
 			}
 			if m.offset(clock()) < 0 && m.aheadOfMajority() == 0 {
+				t.End(errClocksSet)
 				return nil
 			}
 		case h := <-m.handOvers:
