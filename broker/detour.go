@@ -26,19 +26,24 @@ func groupMark(filter string) Mailbox {
 	return Mailbox(h.Sum64() | recordMark)
 }
 
+// groupsMarked in a Note says that only groups with their groupMark have the message. Without it, as in the
+// Notes of earlier releases, a group counts as reached if the mailbox of a member is listed.
+const groupsMarked Mailbox = recordMark | 1
+
 func (n *Note) detourPrefix() string { return n.prefix() + "to:" }
 
 func (n *Note) detourKey(filter string) string {
 	return n.detourPrefix() + strconv.FormatUint(uint64(groupMark(filter)), 36)
 }
 
-// readDetour keeps a stored detour, unless it is that of an earlier message under the same Key.
+// readDetour keeps a stored detour, unless it is that of an earlier message under the same Key, or
+// names no shard: then nothing has left.
 func (n *Note) readDetour(stored Value) {
 	var numbers []uint64
 	for v := stored.Value; len(v) >= 8; v = v[8:] {
 		numbers = append(numbers, binary.BigEndian.Uint64(v))
 	}
-	if len(numbers) < 3 || numbers[0] != n.Ticket {
+	if len(numbers) < 4 || numbers[0] != n.Ticket {
 		return
 	}
 	if n.detours == nil {

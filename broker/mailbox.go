@@ -89,13 +89,20 @@ const (
 func (a *appended) safe() bool { return a == nil || a.state.Load() == appendSafe }
 
 // Committed implements Commit.
-func (a *appended) Committed(err error) {
+func (a *appended) Committed(err error) { a.committed(err, nil) }
+
+// committed is Committed for an entry that came through the Shared Subscription g, or through none.
+func (a *appended) committed(err error, g *group) {
 	if err != nil && !a.release {
 		if a.op != nil {
 			a.op.appendFailed()
 		}
 		if a.session.appendFailed(a) {
-			if a.op != nil {
+			switch {
+			case a.op == nil:
+			case g != nil:
+				a.op.lack(g)
+			default:
 				a.op.lack(a.session.who())
 			}
 			if a.will != nil {
@@ -144,14 +151,16 @@ func (s *Session) appendMailbox(sc *Scratch, k *item, op *publishOp) {
 	*e = Entry{
 		Seq: k.seq, Log: k.log, Message: k.msg, QoS: k.qos, Retain: k.retain, Addressed: k.addressed, Urgent: k.urgent(), SubscriptionIDs: k.ids,
 	}
-	if k.group != nil {
-		e.Group, a.shared = groupFilter(k.group), s.in(online)
+	var c Commit = a
+	if g := k.group; g != nil {
+		e.Group, a.shared = groupFilter(g), s.in(online)
+		c = commitFunc(func(err error) { a.committed(err, g) })
 	}
 	if k.log != 0 {
 		a.logs = &s.more().logs
 		a.logs.Add(1)
 	}
-	s.app.broker.store.Append(b.id, e, a)
+	s.app.broker.store.Append(b.id, e, c)
 	s.trackEntry(k)
 	if sc.tracing() {
 		s.traceItem("stored", k, 0)

@@ -116,7 +116,8 @@ func (r *publishReceipt) noteLocked() {
 func (r *publishReceipt) has(mb Mailbox, it *item) bool {
 	if !it.addressed {
 		_, had := slices.BinarySearch(r.had, mb)
-		return had
+		_, marked := slices.BinarySearch(r.had, groupsMarked)
+		return had && (it.group == nil || !marked)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

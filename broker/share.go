@@ -10,7 +10,7 @@ func (p *publishing) offerShared(g *group, it item) Result {
 		mb, persistent := m.Subscriber.who().(Mailbox)
 		return persistent && p.reachedBox(mb)
 	}
-	if len(p.had) > 0 && g.Any(hasIt) {
+	if len(p.had) > 0 && !p.reachedBox(groupsMarked) && g.Any(hasIt) {
 		return Accepted
 	}
 	for range sharedTries {
@@ -130,6 +130,9 @@ func (a *App) handOn(sc *Scratch, it item) {
 	}
 	if op == nil && (!r.OK() || it.group.Len() == 0) {
 		sc.drop(a, ConnectionID{App: a.name}, it.msg, DropSessionEnd)
+	}
+	if op != nil && !r.OK() {
+		op.lack(it.group)
 	}
 	if p.op != nil { // if op is nil, the offer has made p.op, and nobody waits for it
 		p.op.finish(r)

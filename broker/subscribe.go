@@ -188,7 +188,7 @@ func (s *Session) unindex(filters []string) {
 	for _, f := range filters {
 		s.app.removeFromIndex(f, s)
 		gone[f] = true
-		if isShared(f) && s.box.count > 0 {
+		if isShared(f) { // even with an empty mailbox: a publisher may have picked it already
 			s.facts |= leftGroup
 		}
 	}

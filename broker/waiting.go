@@ -141,7 +141,11 @@ func (s *Session) refuseWaiting(why Result) {
 
 // refuse tells the publisher of a waiting message that the Session will not take it.
 func (s *Session) refuse(it item, why Result) {
-	it.op.lack(s.identity())
+	if it.group != nil {
+		it.op.lack(it.group)
+	} else {
+		it.op.lack(s.identity())
+	}
 	it.op.finish(why)
 }
 

@@ -221,3 +221,49 @@ func TestMessageIsHandedOnOnceToEachOfManyGroups(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupGetsTheRepetitionOfWhatItsMemberCouldNotStore(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.connect(1, "s").subscribe("t").leave(3600)
+		w.connect(1, "g").subscribe(testGroup).leave(3600)
+		p := w.connect(0, "p")
+		w.stores[1].failing.Store(true)
+		p.sendOnce(false).is(w.t, broker.QuotaExceeded)
+		p.Session.Conclude(7, broker.QuotaExceeded)
+		w.stores[1].failing.Store(false)
+		p.sendOnce(true).is(w.t, broker.Accepted)
+		w.connect(1, "s").has("x")
+		w.connect(1, "g").has("x")
+	})
+}
+
+// One member has the message through a subscription of its own, while the group's copy waits for another.
+func TestGroupGetsTheRepetitionOfWhatAMemberHasForItself(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.connect(1, "both").subscribe("t").subscribe(testGroup).leave(3600)
+		slow := w.crowd("g", testGroup)
+		o := w.connect(0, "p").sendOnce(false)
+		o.is(w.t, broker.Pending)
+		slow.unsubscribe(testGroup)
+		w.replace(1)
+		o.is(w.t, broker.Accepted)
+		w.connect(1, "both").has("x", "x")
+	})
+}
+
+func TestMessageThatFoundNoMemberIsRepeatedToANewOne(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.crowd("slow", "t")
+		m := w.connect(1, "g").subscribe(testGroup)
+		w.lose("1>0 routes", true)
+		m.unsubscribe(testGroup)
+		pass(tick)
+		o := w.connect(0, "p").sendOnce(false)
+		o.is(w.t, broker.Pending)
+		m.ask(testGroup, false)
+		pass(tick)
+		w.replace(1)
+		o.is(w.t, broker.Accepted)
+		w.connect(1, "g").has("x")
+	})
+}

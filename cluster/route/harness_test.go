@@ -37,7 +37,8 @@ type world struct {
 // disk is a Store that can be too full for messages.
 type disk struct {
 	*memory.Store
-	full atomic.Bool
+	full    atomic.Bool
+	failing atomic.Bool // Append finds it full, without warning
 }
 
 func (d *disk) Refuses() error {
@@ -48,8 +49,8 @@ func (d *disk) Refuses() error {
 }
 
 func (d *disk) Append(mb broker.Mailbox, e *broker.Entry, c broker.Commit) {
-	if err := d.Refuses(); err != nil {
-		go c.Committed(err)
+	if d.full.Load() || d.failing.Load() {
+		go c.Committed(broker.ErrStoreFull)
 		return
 	}
 	d.Store.Append(mb, e, c)
