@@ -75,6 +75,7 @@ func TestConsole(t *testing.T) {
 	do(chromedp.Navigate("http://" + n.api + "/"))
 	see("overview", "[role=status]", "ready")
 	follow("Clients")
+	do(chromedp.WaitVisible(chromedp.Search(`//a[text()="phone-7"]`))) // the overview has a tbody, too
 	see("clients", "tbody", "phone-7")
 	follow("phone-7")
 	do(chromedp.WaitVisible(chromedp.CSS("[name=end_session]")))
