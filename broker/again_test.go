@@ -169,3 +169,41 @@ func TestRefusedReachesNobody(t *testing.T) {
 		}
 	}
 }
+
+// TestGroupGetsTheRepetitionOfWhatWaitedInVain makes a message wait for a full member, which then goes away. If its
+// Session lasts, it refuses the message. If it ends, the other member does.
+func TestGroupGetsTheRepetitionOfWhatWaitedInVain(t *testing.T) {
+	for name, life := range map[string]uint32{"the member refuses": never, "the next member refuses": 0} {
+		for qos := broker.QoS(1); qos <= 2; qos++ {
+			t.Run(name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					n := newNode(t, broker.Config{MaxQueuedMessages: 1, RejectNew: true})
+					s, p := n.connect(t, "s"), n.connect(t, "p", expiry(never))
+					s.subscribe("t", 2)
+					first, next := n.connect(t, "first", expiry(never), receiveMaximum(1)), n.connect(t, "next", expiry(never))
+					for _, c := range []*client{first, next} {
+						c.subscribe("fill", 1)
+						c.subscribe("$share/g/t", 2)
+					}
+					next.detach()
+					p.publishWait("fill", "0", 1, broker.Accepted)
+
+					sent := p.publish("t", "1", qos)
+					synctest.Wait()
+					wantOutcome(t, "while the member is full", []*publication{sent}, broker.Pending)
+					first.leave(broker.Leave{Expiry: &life})
+					synctest.Wait()
+					wantOutcome(t, "after it has gone", []*publication{sent}, broker.QuotaExceeded)
+
+					next = n.connect(t, "next", expiry(never))
+					wantPayloads(t, "before the repetition", next.receive(), 0, 0)
+					again := &publication{dup: true}
+					p.publishAs(again, "t", "1", qos)
+					wantPayloads(t, "the group", next.receive(), 1, 1)
+					wantOutcome(t, "repeated", []*publication{again}, broker.Accepted)
+					wantPayloads(t, "the subscriber", s.receive(), 1, 1)
+				})
+			})
+		}
+	}
+}
