@@ -95,3 +95,13 @@ func (a *App) SpendWaitBudgetsForTest() {
 		a.waitBudgets.spend(strconv.Itoa(i), maxWait, a.broker.deadlines.now())
 	}
 }
+
+// PickForTest picks a member of a Shared Subscription, as a publisher does. The function that it returns
+// offers m to that member.
+func (a *App) PickForTest(filter string, m *Message) (offer func(*Scratch) Result) {
+	it := item{msg: m, qos: m.QoS, group: a.index.Group(filter)}
+	member, _ := pickMember(it.group, &it)
+	return func(sc *Scratch) Result {
+		return member.Subscriber.offer(&publishing{sc: sc, Publish: Publish{App: a, Message: m}}, &it)
+	}
+}

@@ -191,3 +191,37 @@ func TestFormerMemberHandsOnItsMailbox(t *testing.T) {
 		}
 	}
 }
+
+// The member's mailbox is empty when it unsubscribes, but a publisher has picked it just before.
+func TestFormerMemberHandsOnWhatCameAfterItLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := restored(t, memory.New())
+		a, b := r.connect(t, "a", expiry(60)), r.connect(t, "b", expiry(never))
+		a.subscribe("$share/g/t", 1)
+		offer := r.app.PickForTest("$share/g/t", &broker.Message{TopicName: "t", Payload: []byte("1"), QoS: 1})
+		b.subscribe("$share/g/t", 1)
+		a.quitGroup(t)
+		a.detach()
+		if got := offer(a.sc); got != broker.Accepted {
+			t.Fatalf("offer: got result %d, want %d", got, broker.Accepted)
+		}
+		advance(2 * time.Minute)
+		wantPayloads(t, "handed on", b.receive(), 1, 1)
+	})
+}
+
+// This is a limit, which docs/reference/topics.md states: no record says that a Session has left a group.
+func TestFormerMemberHandsOnNothingAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := memory.New()
+		r := leaveToGroup(t, disk, 0)
+		a := r.connect(t, "a", expiry(60), receiveMaximum(1))
+		a.quitGroup(t)
+		a.detach()
+		r.Close()
+
+		r = restored(t, disk)
+		advance(2 * time.Minute)
+		wantPayloads(t, "handed on", r.connect(t, "b", expiry(never)).receive(), 1, 0)
+	})
+}
