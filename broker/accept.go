@@ -70,9 +70,7 @@ func (p *publishing) narrow(m *Message, to *matches) (settled int) {
 		to.Subs = slices.Delete(to.Subs, 0, len(to.Subs))
 	}
 	to.Shared = slices.Delete(to.Shared, 0, len(to.Shared))
-	if in.Note != nil && len(in.Groups) > 0 && len(p.had) == 0 {
-		p.gave(groupsMarked)
-	}
+	p.toGroups = len(in.Groups) > 0
 	for _, filter := range in.Groups {
 		if len(p.had) > 0 && p.reachedBox(groupMark(filter)) {
 			settled++

@@ -45,7 +45,7 @@ func (p *publishing) reached(s *Session, it *item) bool {
 // that it follows.
 func (p *publishing) storedFor(s *Session, it *item) bool {
 	if it.group != nil {
-		return s.persistent() && p.reachedBox(s.box.id) && !p.reachedBox(groupsMarked)
+		return s.persistent() && p.reachedBox(s.box.id) && !p.marksGroups()
 	}
 	return p.reachedBox(s.box.id) || p.reachedBox(0) && s.followsLog()
 }

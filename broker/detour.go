@@ -3,8 +3,6 @@ package broker
 import (
 	"encoding/binary"
 	"errors"
-	"hash/fnv"
-	"io"
 	"strconv"
 )
 
@@ -18,17 +16,6 @@ type detour struct {
 	slot     uint64   // as in Forward
 	recorded []uint64 // likewise
 }
-
-// groupMark stands for a Shared Subscription in a Note. No mailbox has that number.
-func groupMark(filter string) Mailbox {
-	h := fnv.New64a()
-	_, _ = io.WriteString(h, filter)
-	return Mailbox(h.Sum64() | recordMark)
-}
-
-// groupsMarked in a Note says that only groups with their groupMark have the message. Without it, as in the
-// Notes of earlier releases, a group counts as reached if the mailbox of a member is listed.
-const groupsMarked Mailbox = recordMark | 1
 
 func (n *Note) detourPrefix() string { return n.prefix() + "to:" }
 

@@ -31,6 +31,10 @@ func (p *publishing) storeReceipt(result Result, st receiptStore) {
 	case !result.OK():
 	case len(p.parkedAt) > 0 || p.relayed:
 		rc := &publishReceipt{store: p.sc.broker.store, keeper: st, owner: p.Session, box: p.box, id: p.PacketID, print: p.print, had: p.had}
+		rc.marked = p.marksGroups()
+		if p.toGroups && len(p.had) == 0 {
+			p.gave(p.op.listed(groupsMarked))
+		}
 		rc.given.Add(p.given...)
 		if rc.print == 0 {
 			rc.print = p.Message.print()
@@ -61,6 +65,7 @@ type publishReceipt struct {
 	id     PacketID
 	print  uint64
 	had    []Mailbox // that got the message in an earlier attempt, in order
+	marked bool      // had lists groups, too: see groupsMarked
 
 	mu        sync.Mutex          // guards the fields below
 	given     parts.List[Mailbox] // mailboxes that have the message
@@ -116,8 +121,7 @@ func (r *publishReceipt) noteLocked() {
 func (r *publishReceipt) has(mb Mailbox, it *item) bool {
 	if !it.addressed {
 		_, had := slices.BinarySearch(r.had, mb)
-		_, marked := slices.BinarySearch(r.had, groupsMarked)
-		return had && (it.group == nil || !marked)
+		return had && (it.group == nil || !r.marked)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

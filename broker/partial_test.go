@@ -268,3 +268,71 @@ func TestHandedOnIsInThePartialReceipt(t *testing.T) {
 		}
 	})
 }
+
+// crowded returns a client that has no space for another message on a node with MaxQueuedMessages 2, so that
+// publishers wait for it.
+func (n *node) crowded(t *testing.T, filter string) *client {
+	c := n.connect(t, "crowded", expiry(never), receiveMaximum(1))
+	c.subscribe("fill", 1)
+	c.subscribe(filter, 2)
+	n.connect(t, "filler").publishAllWait("fill", 1, 1, 2)
+	return c
+}
+
+// One member has the message for another subscription, while the group's copy waits for a second member.
+func TestGroupGetsTheRepetitionOfWhatAMemberHasForItself(t *testing.T) {
+	for _, other := range []string{"t", "$share/other/t"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode(t, broker.Config{MaxQueuedMessages: 2})
+			both := n.connect(t, "both", expiry(never))
+			both.subscribe(other, 2)
+			both.subscribe("$share/g/t", 2)
+			both.detach()
+			n.crowded(t, "$share/g/t")
+			sent := n.connect(t, "p", expiry(never)).publishID(7)
+			synctest.Wait()
+			wantOutcome(t, "publish", []*publication{sent}, broker.Pending)
+
+			n = n.crash(t)
+			both = n.connect(t, "both", expiry(never))
+			again := n.connect(t, "p", expiry(never)).repeatID(7)
+			if got := both.receive(); len(got) != 2 {
+				t.Errorf("got %d copies, want one for %s and one for the group", len(got), other)
+			}
+			wantOutcome(t, "repetition", []*publication{again}, broker.Accepted)
+		})
+	}
+}
+
+func TestRepetitionSparesAGroupWhoseMemberLeftWithTheMessage(t *testing.T) {
+	for _, waits := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode(t, broker.Config{MaxQueuedMessages: 2})
+			first := n.connect(t, "first", expiry(never))
+			first.subscribe("$share/g/t", 2)
+			first.detach()
+			if synctest.Wait(); waits { // after a restart, a message waits until the member's record is read
+				n = n.crash(t)
+			}
+			n.crowded(t, "t")
+			sent := n.connect(t, "p", expiry(never)).publishID(7)
+			synctest.Wait()
+			wantOutcome(t, "publish", []*publication{sent}, broker.Pending)
+			first = n.connect(t, "first", expiry(never))
+			if got := first.receive(); len(got) != 1 {
+				t.Fatalf("the first member: got %d copies, want 1", len(got))
+			}
+			n.connect(t, "second", expiry(never)).subscribe("$share/g/t", 2)
+			first.quitGroup(t)
+			synctest.Wait()
+
+			n = n.crash(t)
+			second := n.connect(t, "second", expiry(never))
+			again := n.connect(t, "p", expiry(never)).repeatID(7)
+			if got := second.receive(); len(got) != 0 {
+				t.Errorf("waits %t, the second member: got %d copies, want none", waits, len(got))
+			}
+			wantOutcome(t, "repetition", []*publication{again}, broker.Accepted)
+		})
+	}
+}

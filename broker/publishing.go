@@ -35,6 +35,7 @@ type publishing struct {
 	given    []Mailbox  // mailboxes that have the message
 	parkedAt []*Session // Sessions that have yet to take it
 	relayed  bool       // the devices of a group, or the Fetcher, have yet to take it
+	toGroups bool       // it is owed to a Shared Subscription: see groupmark.go
 	handedOn bool       // op has the receipt already: see offerAgain
 
 	// In a cluster.
@@ -174,6 +175,7 @@ func (p *publishing) offerAll(m *Message, log uint64) Result {
 		result = max(result, r)
 	}
 	for _, g := range to.Shared {
+		p.toGroups = true
 		if p.again != nil && !p.missedByGroup(g) {
 			continue
 		}

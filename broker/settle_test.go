@@ -55,8 +55,8 @@ func TestSpaceWhileOffered(t *testing.T) {
 		}
 		synctest.Wait()
 		wantOutcome(t, "last", []*publication{last}, broker.Accepted)
-		if len(st.got) != 1 || len(st.got[0].Given) != 1 {
-			t.Errorf("got partial receipts %v, want one that names the full Session's mailbox", st.got)
+		if len(st.got) != 2 || len(st.got[1].Given) != 2 {
+			t.Errorf("got partial receipts %v, want one with the mark for groups, and one that adds the full Session's mailbox", st.got)
 		}
 		if got := full.link.take(); len(got) != 1 || got[0].payload != "" {
 			t.Errorf("got %v, want the message that waited, once", got)

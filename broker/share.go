@@ -6,11 +6,7 @@ const sharedTries = 16
 // offerShared offers the message to one member of its group. v5 4.8.2 leaves the choice to the
 // server.
 func (p *publishing) offerShared(g *group, it item) Result {
-	hasIt := func(m groupMember) bool {
-		mb, persistent := m.Subscriber.who().(Mailbox)
-		return persistent && p.reachedBox(mb)
-	}
-	if len(p.had) > 0 && !p.reachedBox(groupsMarked) && g.Any(hasIt) {
+	if len(p.had) > 0 && p.reachedGroup(g) {
 		return Accepted
 	}
 	for range sharedTries {
@@ -39,8 +35,8 @@ func (p *publishing) offerShared(g *group, it item) Result {
 		}
 		before := len(p.given)
 		r := s.offerLocked(p, &it)
-		if len(p.given) > before && p.op.note != nil {
-			p.gave(groupMark(groupFilter(g)))
+		if len(p.given) > before {
+			p.gave(p.op.listed(groupMark(groupFilter(g))))
 		}
 		s.unlock(p.sc)
 		return r

@@ -139,7 +139,7 @@ type Entry struct {
 // PartialReceipt lists the mailboxes that have a QoS 2 publish which some have yet to accept.
 type PartialReceipt struct {
 	Print uint64    // hash of the message, to distinguish it from another one under the same Packet Identifier
-	Given []Mailbox // mailboxes that have it; not empty. LoadSession joins all parts, and some mailboxes may be listed twice
+	Given []Mailbox // mailboxes that have it, and marks for groups; not empty. LoadSession joins all parts, and some mailboxes may be listed twice
 }
 
 // SessionRecord is the stored state of a persistent Session.

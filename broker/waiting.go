@@ -74,10 +74,10 @@ func (s *Session) acceptWaiting(sc *Scratch, it item) bool {
 			op.finish(Accepted)
 			return false
 		}
-		if it.group != nil && op.note != nil {
+		if it.group != nil {
 			tx := rc.store.Begin()
 			defer rc.store.End(tx)
-			rc.give(groupMark(groupFilter(it.group)), func() {})
+			rc.give(op.listed(groupMark(groupFilter(it.group))), func() {})
 		}
 		queued := false
 		rc.give(s.box.id, func() { queued = s.enqueue(sc, &it, op) })
