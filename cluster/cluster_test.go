@@ -155,3 +155,25 @@ func TestWrongDirectory(t *testing.T) {
 		}
 	}
 }
+
+// The member that is asked speaks with both sides, and leads the meta group.
+func TestNodeTwoReleasesAwayDoesNotJoin(t *testing.T) {
+	s := newSite(t)
+	start := func(i, oldest, newest int) *testNode {
+		cfg := s.config(i, 1)
+		cfg.Versions = link.Versions{Oldest: oldest, Newest: newest}
+		return s.start(cfg)
+	}
+	n1, n2 := start(1, 1, 2), start(2, 2, 3)
+	s.healthy(n1, 2)
+	old := start(3, 1, 1)
+	s.await("one release at a time", func() any {
+		if old.Formed() {
+			t.Fatal("a node has joined that has no version in common with a member")
+		}
+		return old.Status(t.Context()).Advice
+	})
+	s.logs(n2, "one release at a time")
+	old.end()
+	s.healthy(start(3, 1, 2), 3)
+}

@@ -134,11 +134,14 @@ func (c *Cluster) joinThrough(address string) error {
 	if c.dir.restored {
 		return errRestored
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, callTimeout+askTimeout)
 	defer cancel()
 	a, err := c.call(ctx, address, request{Op: opState})
 	listed := func() bool { return a.State.check(c.cfg.Shards) == nil && a.State.Table.Has(c.self.ID) }
 	if err == nil && !listed() { // a founder is listed from the start
+		if err := c.checkVersions(ctx, a.State); err != nil {
+			return err
+		}
 		a, err = c.call(ctx, address, request{Op: opAdmit, Joiner: c.sender()})
 	}
 	if err != nil {
@@ -148,6 +151,28 @@ func (c *Cluster) joinThrough(address string) error {
 		return errAskAgain
 	}
 	return c.enter(a.State)
+}
+
+// checkVersions returns a *link.Refusal if a member has no version in common with this node. The member that
+// lets it in may speak with both. Members that do not answer are passed over: this node may replace one.
+func (c *Cluster) checkVersions(ctx context.Context, s *state) error {
+	if s.check(c.cfg.Shards) != nil {
+		return errAskAgain
+	}
+	errs := make([]error, len(s.Table.Members))
+	var asking sync.WaitGroup
+	for i, m := range s.Table.Members {
+		if m.ID.Name() != c.cfg.Node {
+			asking.Go(func() { _, errs[i] = c.ask(ctx, m.Address, request{Op: opHello}) })
+		}
+	}
+	asking.Wait()
+	for _, err := range errs {
+		if refusal, ok := errors.AsType[*link.Refusal](err); ok && refusal.Versions {
+			return refusal
+		}
+	}
+	return nil
 }
 
 // found forms a cluster if this node is the one to do so.

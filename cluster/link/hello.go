@@ -19,6 +19,8 @@ type Versions struct {
 	Newest int `json:"newest"`
 }
 
+func (v Versions) overlap(w Versions) bool { return min(v.Newest, w.Newest) >= max(v.Oldest, w.Oldest) }
+
 // Current is what this release speaks.
 var Current = Versions{Oldest: 1, Newest: 1}
 
@@ -56,11 +58,10 @@ func (n *Network) hello(service string) hello {
 // agree returns the version that two nodes speak with each other, or a *Refusal. The reason names both,
 // because both log it.
 func agree(a, b hello) (int, error) {
-	version := min(a.Versions.Newest, b.Versions.Newest)
 	switch {
 	case !ValidName(b.Node):
 		return 0, refuse("%.70q is not a valid node name", b.Node)
-	case version < max(a.Versions.Oldest, b.Versions.Oldest):
+	case !a.Versions.overlap(b.Versions):
 		return 0, refuse("%s speaks versions %d to %d of the cluster protocol and %s speaks %d to %d: upgrade all nodes one release at a time",
 			a.Node, a.Versions.Oldest, a.Versions.Newest, b.Node, b.Versions.Oldest, b.Versions.Newest)
 	case a.Cluster != b.Cluster:
@@ -72,7 +73,7 @@ func agree(a, b hello) (int, error) {
 	case a.ClusterID != "" && b.ClusterID != "" && a.ClusterID != b.ClusterID:
 		return 0, refuse("%s and %s belong to clusters that were formed separately: check --join; a node needs an empty data directory to join another cluster", a.Node, b.Node)
 	}
-	return version, nil
+	return min(a.Versions.Newest, b.Versions.Newest), nil
 }
 
 // meet checks the other node's hello, and notes in c who it is.
@@ -98,7 +99,7 @@ func (n *Network) call(c *conn, service string) error {
 	case sent != nil:
 		return sent
 	case theirs.Refused != "":
-		return &Refusal{Reason: theirs.Refused}
+		return &Refusal{Reason: theirs.Refused, Versions: theirs.Cluster == ours.Cluster && !ours.Versions.overlap(theirs.Versions)}
 	}
 	if err := c.meet(ours, theirs); err != nil {
 		return err

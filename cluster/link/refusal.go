@@ -10,7 +10,11 @@ import (
 )
 
 // Refusal says why two nodes do not belong together. Trying again does not help until one is changed.
-type Refusal struct{ Reason string }
+type Refusal struct {
+	Reason string
+	// Versions means that they are nodes of one cluster, but have no version in common. Only Dial sets it.
+	Versions bool
+}
 
 func (r *Refusal) Error() string { return r.Reason }
 
