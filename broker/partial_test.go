@@ -336,3 +336,29 @@ func TestRepetitionSparesAGroupWhoseMemberLeftWithTheMessage(t *testing.T) {
 		})
 	}
 }
+
+func TestRepetitionSparesAGroupWhoseMemberTookTheMessageLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, broker.Config{MaxQueuedMessages: 2})
+		slow := n.connect(t, "slow", expiry(never), receiveMaximum(1))
+		slow.subscribe("fill", 1)
+		slow.subscribe("t", 2)
+		first := n.crowded(t, "$share/g/t")
+		sent := n.connect(t, "p", expiry(never)).publishID(7)
+		if got := first.receive(); len(got) != 3 {
+			t.Fatalf("the first member: got %d messages after it has made space, want 3", len(got))
+		}
+		wantOutcome(t, "publish", []*publication{sent}, broker.Pending)
+		n.connect(t, "second", expiry(never)).subscribe("$share/g/t", 2)
+		first.quitGroup(t)
+		synctest.Wait()
+
+		n = n.crash(t)
+		second := n.connect(t, "second", expiry(never))
+		again := n.connect(t, "p", expiry(never)).repeatID(7)
+		if got := second.receive(); len(got) != 0 {
+			t.Errorf("the second member: got %d copies, want none", len(got))
+		}
+		wantOutcome(t, "repetition", []*publication{again}, broker.Accepted)
+	})
+}
