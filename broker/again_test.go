@@ -207,3 +207,50 @@ func TestGroupGetsTheRepetitionOfWhatWaitedInVain(t *testing.T) {
 		}
 	}
 }
+
+// lateFailure is a Store that does not keep the next entry, and leaves it to the test to say so.
+type lateFailure struct {
+	*memory.Store
+	commit broker.Commit
+}
+
+// Append implements broker.Store.
+func (st *lateFailure) Append(mb broker.Mailbox, e *broker.Entry, c broker.Commit) {
+	if st.commit == nil {
+		st.commit = c
+		return
+	}
+	st.Store.Append(mb, e, c)
+}
+
+// TestMemberEndsBeforeTheStoreFails ends a member while its entry is being written. If the member had the message
+// in RAM, it has handed it on. Otherwise the group needs the repetition.
+func TestMemberEndsBeforeTheStoreFails(t *testing.T) {
+	for _, away := range []time.Duration{-1, 0, time.Minute} { // connected, just gone, asleep
+		synctest.Test(t, func(t *testing.T) {
+			st := &lateFailure{Store: memory.New()}
+			r := newTestBroker(t, broker.Config{Store: st})
+			s, p := r.connect(t, "s"), r.connect(t, "p")
+			s.subscribe("t", 2)
+			first, next := r.connect(t, "first", expiry(never)), r.connect(t, "next", expiry(never))
+			first.subscribe("$share/g/t", 2)
+			next.subscribe("$share/g/t", 2)
+			next.detach()
+			if away >= 0 {
+				first.detach()
+				advance(away)
+			}
+			sent := p.publish("t", "1", 2)
+			r.connect(t, "first", clean)
+			st.commit.Committed(broker.ErrStoreFull)
+			synctest.Wait()
+			wantOutcome(t, "publish", []*publication{sent}, broker.QuotaExceeded)
+
+			again := &publication{dup: true}
+			p.publishAs(again, "t", "1", 2)
+			wantPayloads(t, "the group, away for "+away.String(), r.connect(t, "next", expiry(never)).receive(), 1, 1)
+			wantOutcome(t, "repeated", []*publication{again}, broker.Accepted)
+			wantPayloads(t, "the subscriber", s.receive(), 1, 1)
+		})
+	}
+}

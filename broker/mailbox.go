@@ -97,7 +97,7 @@ func (a *appended) committed(err error, g *group) {
 		if a.op != nil {
 			a.op.appendFailed()
 		}
-		if a.session.appendFailed(a) {
+		if a.session.appendFailed(a, g != nil) {
 			switch {
 			case a.op == nil:
 			case g != nil:
@@ -199,15 +199,19 @@ func (s *Session) count(messages, bytes int, mail bool) {
 // appendFailed subtracts an entry that the Store has failed to keep. If the message is already on
 // its way to the client, it stays in the window: the publisher hears of the failure and may send it
 // again, which at-least-once delivery allows. It returns false if the client has the message, or is
-// owed nothing any more.
-func (s *Session) appendFailed(a *appended) (lacks bool) {
+// owed nothing any more. forGroup means that the entry came through a Shared Subscription, which outlives the
+// Session.
+func (s *Session) appendFailed(a *appended, forGroup bool) (lacks bool) {
 	s.app.broker.withScratch(func(sc *Scratch) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		loaded := !s.asleep() && s.extra != nil && a.seq <= s.extra.reader.loaded
 		if s.in(ended) {
+			handedOn := a.shared && loaded // only a connected client has it in RAM
+			lacks = forGroup && a.will == nil && !handedOn
 			return
 		}
-		if !s.asleep() && s.extra != nil && a.seq <= s.extra.reader.loaded {
+		if loaded {
 			it := s.findStored(a.seq)
 			if it == nil || it.lost {
 				return // settled meanwhile
