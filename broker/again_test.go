@@ -14,7 +14,8 @@ import (
 
 // TestRefusedThenRepeated makes the Store fail to keep a message that other Sessions have already
 // got. When the publisher repeats it, on the same connection or on the next one, each Session ends
-// up with the message exactly once, even a Session that has subscribed in between.
+// up with the message exactly once, even a Session that has subscribed in between. The exception is
+// in TestSentButNotStored.
 func TestRefusedThenRepeated(t *testing.T) {
 	for _, qos := range []broker.QoS{1, 2} {
 		for _, back := range []bool{false, true} {
@@ -54,8 +55,12 @@ func TestRefusedThenRepeated(t *testing.T) {
 				p.publishWait("t", "2", qos, broker.Accepted)
 				all["away"] = n.connect(t, "away", expiry(never))
 				for id, c := range all {
-					if got := c.receive(); len(got) != 2 {
-						t.Errorf("QoS %d, %s: got %q, want 1 and 2, once each", qos, id, payloads(got))
+					want := []string{"1", "2"}
+					if qos == 1 && id == "there, lasting" {
+						want = []string{"1", "1", "2"}
+					}
+					if got := payloads(c.receive()); !slices.Equal(got, want) {
+						t.Errorf("QoS %d, %s: got %q, want %q", qos, id, got, want)
 					}
 				}
 			})
@@ -251,6 +256,57 @@ func TestMemberEndsBeforeTheStoreFails(t *testing.T) {
 			wantPayloads(t, "the group, away for "+away.String(), r.connect(t, "next", expiry(never)).receive(), 1, 1)
 			wantOutcome(t, "repeated", []*publication{again}, broker.Accepted)
 			wantPayloads(t, "the subscriber", s.receive(), 1, 1)
+		})
+	}
+}
+
+// TestSentButNotStored fails the write of a message that is on its way to a client, which never gets it. The
+// repetition is acknowledged, so it must be in the mailbox.
+func TestSentButNotStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := &lateFailure{Store: memory.New()}
+		r := newTestBroker(t, broker.Config{Store: st})
+		other, p, c := r.connect(t, "other"), r.connect(t, "p"), r.connect(t, "c", expiry(never))
+		other.subscribe("t", 1)
+		c.subscribe("t", 1)
+		sent := p.publish("t", "1", 1)
+		st.commit.Committed(broker.ErrStoreFull)
+		synctest.Wait()
+		wantOutcome(t, "publish", []*publication{sent}, broker.QuotaExceeded)
+		again := &publication{dup: true}
+		p.publishAs(again, "t", "1", 1)
+		synctest.Wait()
+		wantOutcome(t, "repeated", []*publication{again}, broker.Accepted)
+		c.link.take()
+		c.detach()
+		advance(time.Minute)
+		wantPayloads(t, "back", r.connect(t, "c", expiry(never)).receive(), 1, 1)
+		wantPayloads(t, "other", other.receive(), 1, 1)
+	})
+}
+
+// TestWakesBeforeTheStoreFails reads a mailbox while the write of its entry has failed, but nobody knows yet.
+func TestWakesBeforeTheStoreFails(t *testing.T) {
+	for _, qos := range []broker.QoS{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			st := &lateFailure{Store: memory.New()}
+			r := newTestBroker(t, broker.Config{Store: st})
+			other, p, c := r.connect(t, "other"), r.connect(t, "p"), r.connect(t, "c", expiry(never))
+			other.subscribe("t", 2)
+			c.subscribe("t", 2)
+			c.detach()
+			advance(time.Minute)
+			sent := p.publish("t", "1", qos)
+			c = r.connect(t, "c", expiry(never))
+			synctest.Wait()
+			st.commit.Committed(broker.ErrStoreFull)
+			synctest.Wait()
+			wantOutcome(t, "publish", []*publication{sent}, broker.QuotaExceeded)
+			again := &publication{dup: true}
+			p.publishAs(again, "t", "1", qos)
+			synctest.Wait()
+			wantOutcome(t, "repeated", []*publication{again}, broker.Accepted)
+			wantPayloads(t, "woken", c.receive(), 1, 1)
 		})
 	}
 }

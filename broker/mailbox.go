@@ -196,11 +196,11 @@ func (s *Session) count(messages, bytes int, mail bool) {
 	}
 }
 
-// appendFailed subtracts an entry that the Store has failed to keep. If the message is already on
-// its way to the client, it stays in the window: the publisher hears of the failure and may send it
-// again, which at-least-once delivery allows. It returns false if the client has the message, or is
-// owed nothing any more. forGroup means that the entry came through a Shared Subscription, which outlives the
-// Session.
+// appendFailed subtracts an entry that the Store has failed to keep, and reports whether the Session needs the
+// publisher's repetition. It does even if the message is on its way to the client, which may never get it. Then it
+// comes twice, as QoS 1 allows; QoS 2 is not sent before it is safe. Only a Will that was sent is not repeated:
+// nobody is told that it is safe, and it would come with each attempt. forGroup means that the entry came through
+// a Shared Subscription, which outlives the Session.
 func (s *Session) appendFailed(a *appended, forGroup bool) (lacks bool) {
 	s.app.broker.withScratch(func(sc *Scratch) {
 		s.mu.Lock()
@@ -211,14 +211,15 @@ func (s *Session) appendFailed(a *appended, forGroup bool) (lacks bool) {
 			lacks = forGroup && a.will == nil && !handedOn
 			return
 		}
+		lacks = a.will == nil
 		if loaded {
 			it := s.findStored(a.seq)
-			if it == nil || it.lost {
-				return // settled meanwhile
+			if it == nil || it.lost { // acknowledged meanwhile, or the mailbox has been read without it
+				return
 			}
 			it.lost, it.unsafe = true, nil
 		}
-		lacks = !s.sent(a.seq)
+		lacks = lacks || !s.sent(a.seq)
 		if a.log != 0 && s.in(online|lingering) && s.extra != nil { // the log delivers it again
 			x := s.extra
 			x.log.rewind(a.log)
