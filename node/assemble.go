@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"runtime"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
@@ -27,7 +25,7 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	c, log := cfg.Settings, cfg.Log
 	s := c.Broker
 	if cfg.OwnsProcess {
-		reserveProcessors(s.Loops)
+		s.Loops = reserveProcessors(s.Loops)
 	}
 	engine, err := netloop.New(netloop.Config{Loops: s.Loops})
 	if err != nil {
@@ -226,18 +224,6 @@ func orNone[T int | time.Duration](v T) T {
 		return -1
 	}
 	return v
-}
-
-// reserveProcessors gives the Go scheduler one processor more than there are event loops. A loop
-// keeps its processor while it waits in epoll. Without a spare one, the runtime's monitor would
-// take it away from the loop each time. If the operator has set GOMAXPROCS, it stays.
-func reserveProcessors(loops int) {
-	if loops == 0 {
-		loops = runtime.NumCPU()
-	}
-	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) <= loops {
-		runtime.GOMAXPROCS(loops + 1)
-	}
 }
 
 // connections returns the number of open connections by the listener's URL.
