@@ -27,7 +27,7 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	if cfg.OwnsProcess {
 		s.Loops = reserveProcessors(s.Loops)
 	}
-	engine, err := netloop.New(netloop.Config{Loops: s.Loops})
+	engine, err := netloop.New(netloop.Config{Loops: s.Loops, Park: c.Cluster.Listen != ""})
 	if err != nil {
 		return nil, err
 	}

@@ -47,12 +47,15 @@ type epoll struct {
 	busy    bool          // the last turn had much to do: look again before sleeping
 	yielded time.Duration // when the loop last passed through the scheduler
 
-	wakers atomic.Int32 // goroutines in wake
+	parking *parking // nil without Config.Park
+
+	wakers atomic.Int32            // goroutines in wake
+	parked atomic.Pointer[parking] // of the loop that runs this one's turns; set before that sleeps
 
 	leading
 }
 
-func newPoller() (poller, error) {
+func newPoller(park bool) (poller, error) {
 	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("create epoll: %w", err)
@@ -68,6 +71,12 @@ func newPoller() (poller, error) {
 		p.close()
 		return nil, fmt.Errorf("watch eventfd: %w", err)
 	}
+	if park {
+		if p.parking, err = newParking(p); err != nil {
+			p.close()
+			return nil, err
+		}
+	}
 	return p, nil
 }
 
@@ -78,6 +87,9 @@ func (p *epoll) close() {
 	for p.wakers.Load() != 0 {
 		runtime.Gosched()
 	}
+	if p.parking != nil {
+		p.parking.close()
+	}
 	unix.Close(p.fd)
 	unix.Close(p.waker)
 }
@@ -85,7 +97,11 @@ func (p *epoll) close() {
 // wake ends the wait of loop l, unless somebody else does.
 func (p *epoll) wake(l *Loop) {
 	p.wakers.Add(1)
-	if l.sleeping.CompareAndSwap(true, false) {
+	switch {
+	case !l.sleeping.CompareAndSwap(true, false):
+	case p.parking != nil:
+		p.parked.Load().interrupt()
+	default:
 		one := [8]byte{1}
 		_, _ = unix.Write(p.waker, one[:]) // fails only if the counter is full: then the loop is awake
 	}

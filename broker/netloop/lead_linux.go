@@ -173,13 +173,14 @@ func (l *Loop) wait() int {
 	if d == 0 {
 		return p.wait(0)
 	}
+	p.beforeSleep(d)
 	l.setSleeping(true)
 	if l.anyPosted() {
 		l.setSleeping(false)
 		return p.wait(0)
 	}
 	began := l.engine.now()
-	n := p.wait(d)
+	n := p.sleep(d)
 	p.slept += l.engine.now() - began
 	l.setSleeping(false)
 	return n

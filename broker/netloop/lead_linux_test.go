@@ -13,8 +13,13 @@ func ledBy(t *testing.T, leader *Loop) int {
 // TestLoopsAreReleasedAndHandThemselvesBack serves connections of every loop while the loops move
 // from the leader's thread to their own threads and back.
 func TestLoopsAreReleasedAndHandThemselvesBack(t *testing.T) {
+	t.Run("epoll", func(t *testing.T) { moveLoops(t, false) })
+	t.Run("parked", func(t *testing.T) { moveLoops(t, true) })
+}
+
+func moveLoops(t *testing.T, park bool) {
 	const loops = 3
-	e := startEngine(t, Config{Loops: loops})
+	e := startEngine(t, Config{Loops: loops, Park: park})
 	leader := e.loops[0]
 	addr := listen(t, e, func(*Conn) Handler {
 		p := newProbe(t)
@@ -47,8 +52,10 @@ func TestLoopsAreReleasedAndHandThemselvesBack(t *testing.T) {
 
 // TestShutdownOfReleasedLoops ends an engine whose loops run on their own threads.
 func TestShutdownOfReleasedLoops(t *testing.T) {
-	e := startEngine(t, Config{Loops: 3})
-	leader := e.loops[0]
-	leader.PostFunc(leader.releaseAll)
-	shutdown(t, e, nil)
+	for _, park := range []bool{false, true} {
+		e := startEngine(t, Config{Loops: 3, Park: park})
+		leader := e.loops[0]
+		leader.PostFunc(leader.releaseAll)
+		shutdown(t, e, nil)
+	}
 }

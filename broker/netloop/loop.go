@@ -69,7 +69,7 @@ func newLoop(e *Engine, index int) (*Loop, error) {
 		return l, nil
 	}
 	l.buf = make([]byte, e.cfg.ReadBuffer)
-	p, err := newPoller()
+	p, err := newPoller(e.cfg.Park)
 	if err != nil {
 		return nil, err
 	}

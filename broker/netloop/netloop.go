@@ -126,6 +126,9 @@ type Config struct {
 	Loops int
 	// Portable uses goroutines over net.Conn instead of epoll. Without epoll it is always on.
 	Portable bool
+	// Park makes a loop that has nothing to do leave its thread to other goroutines, as portable loops always
+	// do. That pays if they also handle each message, as in a cluster. Otherwise it only costs system calls.
+	Park bool
 	// ReadBuffer is the size in bytes of each loop's read buffer. That is also the most that is
 	// read from one connection per turn. 0 means 64 KiB.
 	ReadBuffer int

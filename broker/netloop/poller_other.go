@@ -15,7 +15,7 @@ const haveEpoll = false
 
 type poller interface{ wake(*Loop) }
 
-func newPoller() (poller, error) { return nil, ErrUnsupported }
+func newPoller(bool) (poller, error) { return nil, ErrUnsupported }
 
 func (l *Loop) release() {}
 func (l *Loop) run()     { l.runPortable() }

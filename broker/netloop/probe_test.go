@@ -134,9 +134,9 @@ func onLoop(t testing.TB, c *Conn, f func()) {
 	receive(t, done, "turn of the loop")
 }
 
-// eachEngine runs test with epoll and with the portable engine.
+// eachEngine runs test with epoll, with loops that park, and with the portable engine.
 func eachEngine(t *testing.T, test func(t *testing.T, cfg Config)) {
-	for name, cfg := range map[string]Config{"epoll": {}, "portable": {Portable: true}} {
+	for name, cfg := range map[string]Config{"epoll": {}, "parked": {Park: true}, "portable": {Portable: true}} {
 		t.Run(name, func(t *testing.T) { test(t, cfg) })
 	}
 }
