@@ -32,7 +32,7 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 		return nil, err
 	}
 	n := &Node{cfg: cfg, listeners: listeners, engine: engine, refusals: refusal.New(refusal.Config{Logger: log}), settings: cfg.checkable(c)}
-	n.opening.begun = make(chan struct{}, 1)
+	n.opening = newLoads(cores())
 	serve := n.serveAlone
 	if c.Cluster.Listen == "" {
 		n.own, n.disk, err = openStore(&cfg)
@@ -63,7 +63,7 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	ctx, stop := context.WithCancel(context.Background()) // shutdown cancels it
 	n.stop = stop
 	if cfg.OwnsProcess {
-		n.beside.Go(func() { keepHeapLean(ctx, engine, &n.opening) })
+		n.beside.Go(func() { keepHeapLean(ctx, engine, n.opening) })
 	}
 	n.beside.Go(func() { n.guard.run(ctx) })
 	n.beside.Go(func() { n.admission.run(ctx, log) })

@@ -5,7 +5,6 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
-	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
@@ -54,22 +53,6 @@ func keepHeapLean(ctx context.Context, engine *netloop.Engine, shards *loads) {
 			}
 		}
 	}
-}
-
-// loads tells keepHeapLean that a new leader reads its Sessions. It is safe for concurrent use.
-type loads struct {
-	running atomic.Int32
-	begun   chan struct{} // has space for one
-}
-
-// begin counts a load until end is called.
-func (l *loads) begin() (end func()) {
-	l.running.Add(1)
-	select {
-	case l.begun <- struct{}{}:
-	default:
-	}
-	return func() { l.running.Add(-1) }
 }
 
 // pacer decides how much the heap may grow before it is collected. While connections come in, it

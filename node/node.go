@@ -64,7 +64,7 @@ type Node struct {
 	inForce atomic.Pointer[protector] // load, for fronts: their loops may ask before load is set
 
 	homes     homes
-	opening   loads // of shards that the node begins to lead
+	opening   *loads // of shards that the node begins to lead
 	publisher publisher
 	hookRules hookRules
 	keys      *apikey.Keys // nil if the Store keeps no values
