@@ -310,3 +310,51 @@ func TestWakesBeforeTheStoreFails(t *testing.T) {
 		})
 	}
 }
+
+// TestHandOnFailsToo ends a connected member while its entry is being written. The Store fails for the next member
+// as well.
+func TestHandOnFailsToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := &lateFailure{Store: memory.New()}
+		r := newTestBroker(t, broker.Config{Store: st})
+		s, p := r.connect(t, "s"), r.connect(t, "p")
+		s.subscribe("t", 1)
+		first, next := r.connect(t, "first", expiry(never)), r.connect(t, "next", expiry(never))
+		first.subscribe("$share/g/t", 1)
+		next.subscribe("$share/g/t", 1)
+		next.detach()
+		sent := p.publish("t", "1", 1)
+		write := st.commit
+		st.commit = nil
+		r.connect(t, "first", clean)
+		synctest.Wait()
+		write.Committed(broker.ErrStoreFull)
+		st.commit.Committed(broker.ErrStoreFull)
+		synctest.Wait()
+		wantOutcome(t, "publish", []*publication{sent}, broker.QuotaExceeded)
+
+		again := &publication{dup: true}
+		p.publishAs(again, "t", "1", 1)
+		wantPayloads(t, "the group", r.connect(t, "next", expiry(never)).receive(), 1, 1)
+		wantOutcome(t, "repeated", []*publication{again}, broker.Accepted)
+	})
+}
+
+// TestWakesBeforeAWillFails is TestWakesBeforeTheStoreFails for a Will, which the broker repeats by itself.
+func TestWakesBeforeAWillFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := &lateFailure{Store: memory.New()}
+		r := newTestBroker(t, broker.Config{Store: st})
+		c := r.connect(t, "c", expiry(never))
+		c.subscribe("t", 1)
+		c.detach()
+		advance(time.Minute)
+		r.connect(t, "dying", will(broker.Will{Message: &broker.Message{TopicName: "t", Payload: []byte("1"), QoS: 1}})).detach()
+		synctest.Wait()
+		c = r.connect(t, "c", expiry(never))
+		synctest.Wait()
+		st.commit.Committed(broker.ErrStoreFull)
+		advance(time.Minute)
+		wantPayloads(t, "woken", c.receive(), 1, 1)
+	})
+}

@@ -74,6 +74,7 @@ type appended struct {
 	mail    bool      // it was addressed to the device
 	qos2    bool      // the Session waits for the write
 	shared  bool      // it came through a Shared Subscription, while the client was connected
+	inRAM   bool      // the Session has kept the message in RAM, too
 	release bool      // see noteReceived
 	state   atomic.Uint32
 }
@@ -137,7 +138,7 @@ func (a *appended) awaitHandOn() bool {
 func (s *Session) appendMailbox(sc *Scratch, k *item, op *publishOp) {
 	a := &appended{session: s, op: op, log: k.log, size: k.msg.size(), mail: k.addressed, qos2: k.qos == 2, will: newKeptWill(s, k, op)}
 	b := &s.box
-	a.seq = b.next
+	a.seq, a.inRAM = b.next, s.queuesInRAM()
 	k.seq = b.next
 	b.next++
 	s.count(1, a.size, k.addressed)
@@ -206,12 +207,12 @@ func (s *Session) appendFailed(a *appended, forGroup bool) (lacks bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		loaded := !s.asleep() && s.extra != nil && a.seq <= s.extra.reader.loaded
-		if s.in(ended) {
-			handedOn := a.shared && loaded // only a connected client has it in RAM
-			lacks = forGroup && a.will == nil && !handedOn
+		handedOn := a.inRAM && loaded // if the Session has ended
+		if s.in(ended) {              // the hand-on may have failed, too, so QoS 1 does not rely on it
+			lacks = forGroup && (!handedOn || !a.qos2 && a.will == nil)
 			return
 		}
-		lacks = a.will == nil
+		lacks = a.will == nil || !a.inRAM
 		if loaded {
 			it := s.findStored(a.seq)
 			if it == nil || it.lost { // acknowledged meanwhile, or the mailbox has been read without it

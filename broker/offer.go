@@ -162,6 +162,11 @@ func (s *Session) put(sc *Scratch, k *item, op *publishOp) {
 	}
 }
 
+// queuesInRAM reports whether the next entry of the mailbox is kept in RAM, too.
+func (s *Session) queuesInRAM() bool {
+	return !s.asleep() && s.link != nil && !s.behind() && (s.backlog == nil || s.backlog.queued.Len() < page)
+}
+
 // queue puts k behind what waits in RAM. If there is too much, k stays only in the mailbox, and
 // queue returns false.
 func (s *Session) queue(k *item) bool {
@@ -169,7 +174,7 @@ func (s *Session) queue(k *item) bool {
 		s.hurry(k.seq)
 	}
 	b := s.pending()
-	if k.seq != 0 && (s.behind() || b.queued.Len() >= page || s.link == nil) {
+	if k.seq != 0 && !s.queuesInRAM() {
 		s.more().reader.behind = true
 		s.relax()
 		return false
