@@ -21,6 +21,16 @@ type SessionLender interface {
 //
 // A mailbox is read only when its Session wakes, or when the first message for it arrives.
 func (b *Broker) Restore(progress func(records int)) error {
+	finish, err := b.Load(progress)
+	if err == nil {
+		finish()
+	}
+	return err
+}
+
+// Load is Restore in two steps. It reads the Store, which keeps a processor busy. finish then waits for writes.
+// Unless there is an error, it must be called before any other method.
+func (b *Broker) Load(progress func(records int)) (finish func(), err error) {
 	if progress == nil {
 		progress = func(int) {}
 	}
@@ -35,22 +45,22 @@ func (b *Broker) Restore(progress func(records int)) error {
 	if lender, ok := b.store.(SessionLender); ok && b.cfg.Router != nil {
 		sessions = lender.LendSessions
 	}
-	err := sessions(func(key SessionKey, rec *SessionRecord) {
+	err = sessions(func(key SessionKey, rec *SessionRecord) {
 		r.session(key, rec)
 		note()
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.enrol()
 	if err := b.restoreRetained(note); err != nil {
-		return err
+		return nil, err
 	}
 	if err := b.restoreShares(); err != nil {
-		return err
+		return nil, err
 	}
 	if r.scans, err = b.storedScans(); err != nil {
-		return err
+		return nil, err
 	}
 	for i, c := range r.scans { // bury does not know where a mailbox ends
 		if last, ok := r.inherited[c.box]; ok && c.until == math.MaxUint64 {
@@ -58,10 +68,9 @@ func (b *Broker) Restore(progress func(records int)) error {
 		}
 	}
 	if err := b.consigned.restore(); err != nil {
-		return err
+		return nil, err
 	}
-	r.finish()
-	return nil
+	return r.finish, nil
 }
 
 // restoreNotice is the number of records between two calls of progress.

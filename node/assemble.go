@@ -122,7 +122,7 @@ func (n *Node) serveAlone() (err error) {
 	c, settings := n.cfg.Settings, n.brokers
 	settings.Store = n.own
 	n.keys = newKeys(n.own, n.cfg.Log)
-	if n.home, err = n.openHome(settings, 0); err != nil {
+	if n.home, err = n.openHome(settings, 0, func() {}); err != nil {
 		return err
 	}
 	if err := n.startServices(n.home); err != nil {

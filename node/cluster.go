@@ -66,7 +66,7 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 	settings := n.brokers
 	settings.Store, settings.Router, settings.Logger = t.Store, port, n.cfg.Log.With("shard", t.Shard)
 	endLoad := n.opening.begin(ctx)
-	h, err := n.openHome(settings, t.Shard)
+	h, err := n.openHome(settings, t.Shard, endLoad)
 	endLoad()
 	if err != nil {
 		closePort()

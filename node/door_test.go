@@ -86,7 +86,7 @@ func startDoor(t *testing.T, leader *doorNode, cfg Config, urls ...string) *door
 func (d *doorNode) lead(t *testing.T, n *Node, i int) {
 	settings := n.brokers
 	settings.Store = memory.New()
-	h, err := n.openHome(settings, 0)
+	h, err := n.openHome(settings, 0, func() {})
 	orFatal(t, err)
 	end, err := d.host(shard.Tenure{Shard: i, Term: 1, Holds: func() bool { return true }}, h)
 	orFatal(t, err)

@@ -35,9 +35,9 @@ type home struct {
 	work    sync.WaitGroup
 }
 
-// openHome makes a Broker with settings, and its fronts. It blocks while the Store is read. Unless there is
-// an error, the caller must call stopLogins, end the connections, and call close.
-func (n *Node) openHome(settings broker.Config, shard int) (*home, error) {
+// openHome makes a Broker with settings, and its fronts. It blocks while the Store is read; read is as with
+// restore. Unless there is an error, the caller must call stopLogins, end the connections, and call close.
+func (n *Node) openHome(settings broker.Config, shard int, read func()) (*home, error) {
 	c, log := n.cfg.Settings, settings.Logger
 	if err := n.bridges.reserveMissing(&settings); err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (n *Node) openHome(settings broker.Config, shard int) (*home, error) {
 		settings.Hooks = append(slices.Clip(settings.Hooks), h.presence)
 	}
 	h.broker = broker.New(settings)
-	if err := restore(h.broker, c.Data, log); err != nil {
+	if err := restore(h.broker, c.Data, log, read); err != nil {
 		h.broker.Close()
 		return nil, err
 	}

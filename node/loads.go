@@ -2,12 +2,13 @@ package node
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// loadWait is how long a load waits for a place at most. Those that have one may be stuck.
-const loadWait = 2 * time.Second
+// loadTurn is how long a load keeps its place at most. It may be stuck.
+const loadTurn = 2 * time.Second
 
 // loads lets new leaders take turns at reading their Sessions, and tells keepHeapLean of it. It is safe for
 // concurrent use.
@@ -25,21 +26,23 @@ func newLoads(processors int) *loads {
 	return &loads{begun: make(chan struct{}, 1), places: make(chan struct{}, max(processors/2, 1))}
 }
 
-// begin counts a load until end is called. It blocks until a place is free, ctx ends or loadWait has passed.
+// begin counts a load until end is first called. It blocks until a place is free or ctx ends.
 func (l *loads) begin(ctx context.Context) (end func()) {
 	l.running.Add(1)
 	select {
 	case l.begun <- struct{}{}:
 	default:
 	}
+	leave := func() {}
 	select {
 	case l.places <- struct{}{}:
-		return func() {
-			<-l.places
-			l.running.Add(-1)
-		}
+		leave = sync.OnceFunc(func() { <-l.places })
 	case <-ctx.Done():
-	case <-time.After(loadWait):
 	}
-	return func() { l.running.Add(-1) }
+	turn := time.AfterFunc(loadTurn, leave)
+	return sync.OnceFunc(func() {
+		turn.Stop()
+		leave()
+		l.running.Add(-1)
+	})
 }

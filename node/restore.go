@@ -30,15 +30,18 @@ func openStore(cfg *Config) (st broker.Store, d *datadir.Dir, err error) {
 	return d.Store, d, nil
 }
 
-// restore loads the content of the data directory into b, and logs its progress.
-func restore(b *broker.Broker, data string, log *slog.Logger) error {
+// restore loads the content of the data directory into b, and logs its progress. It calls read when the rest needs
+// little of a processor.
+func restore(b *broker.Broker, data string, log *slog.Logger, read func()) error {
 	began := time.Now()
-	err := b.Restore(func(records int) {
+	finish, err := b.Load(func(records int) {
 		log.Info("restoring", "records", records, "took", time.Since(began).Round(time.Millisecond))
 	})
 	if err != nil {
 		return fmt.Errorf("restore from data directory %s: %w", data, err)
 	}
+	read()
+	finish()
 	if data != config.InMemory {
 		st := b.Stats()
 		log.Info("restored", "dir", data, "sessions", st.Sessions, "subscriptions", st.Subscriptions, "retained", st.Retained,
