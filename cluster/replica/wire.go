@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -60,6 +61,17 @@ func (c *codec) numbers(ns ...*uint64) {
 	}
 }
 
+// maxTerm returns the largest term that is accepted from a peer. No number of elections gets there. It grows
+// with the time of day: a peer could claim a fixed one, and then all later elections would be refused.
+func maxTerm() uint64 { return 1<<40 + uint64(max(time.Now().UnixMilli(), 0)) }
+
+// term writes or reads the term of a message's sender.
+func (c *codec) term(t *uint64) {
+	if c.numbers(t); c.reading && *t > maxTerm() {
+		c.bad = true
+	}
+}
+
 // count writes n, or reads a number up to most. It returns that number.
 func (c *codec) count(n, most int) int {
 	v := uint64(n)
@@ -107,31 +119,36 @@ func (c *codec) note(n *note) {
 func (c *codec) message(m any) {
 	switch m := m.(type) {
 	case *raft.AppendEntriesRequest:
-		c.numbers(&m.Term, &m.PrevLogEntry, &m.PrevLogTerm, &m.LeaderCommitIndex)
+		c.term(&m.Term)
+		c.numbers(&m.PrevLogEntry, &m.PrevLogTerm, &m.LeaderCommitIndex)
 		c.entries(m)
 	case *raft.AppendEntriesResponse:
-		c.numbers(&m.Term, &m.LastLog)
+		c.term(&m.Term)
+		c.numbers(&m.LastLog)
 		c.flag(&m.Success)
 		c.flag(&m.NoRetryBackoff)
 	case *raft.RequestVoteRequest:
-		c.numbers(&m.Term, &m.LastLogIndex, &m.LastLogTerm)
+		c.term(&m.Term)
+		c.numbers(&m.LastLogIndex, &m.LastLogTerm)
 		c.flag(&m.LeadershipTransfer)
 	case *raft.RequestVoteResponse:
-		c.numbers(&m.Term)
+		c.term(&m.Term)
 		c.flag(&m.Granted)
 	case *raft.RequestPreVoteRequest:
-		c.numbers(&m.Term, &m.LastLogIndex, &m.LastLogTerm)
+		c.term(&m.Term)
+		c.numbers(&m.LastLogIndex, &m.LastLogTerm)
 	case *raft.RequestPreVoteResponse:
-		c.numbers(&m.Term)
+		c.term(&m.Term)
 		c.flag(&m.Granted)
 	case *raft.InstallSnapshotRequest:
 		size := uint64(m.Size)
-		c.numbers(&m.Term, &m.LastLogIndex, &m.LastLogTerm, &m.ConfigurationIndex, &size)
+		c.term(&m.Term)
+		c.numbers(&m.LastLogIndex, &m.LastLogTerm, &m.ConfigurationIndex, &size)
 		m.Size = int64(size)
 		c.bytes(&m.Configuration, maxMembers)
 		c.bad = c.bad || !isConfiguration(m.Configuration) || m.LastLogTerm > m.Term
 	case *raft.InstallSnapshotResponse:
-		c.numbers(&m.Term)
+		c.term(&m.Term)
 		c.flag(&m.Success)
 	}
 }

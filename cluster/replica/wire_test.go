@@ -53,6 +53,7 @@ func TestPeerLies(t *testing.T) {
 			"long data":          framed(slices.Concat(whole[:len(whole)-1], []byte{0xff, 0xff, 1})),
 			"another node":       framed(appendOf(first.node.id, term, last, good)),
 			"last term":          framed(appendOf(liar.id, 1<<64-1, last, good)),
+			"largest number":     framed(appendOf(liar.id, maxNumber, last, good)),
 			"unknown type":       framed(appendOf(liar.id, term, last, raft.Log{Type: raft.LogAddPeerDeprecated})),
 			"wrong checksum":     framed(appendOf(liar.id, term, last, raft.Log{Extensions: good.Extensions, Data: []byte("x")})),
 			"many members":       framed(appendOf(liar.id, term, last, raft.Log{Type: raft.LogConfiguration, Data: []byte("\x81\xa7Servers\xdd\x7f\xff\xff\xff")})),
@@ -72,5 +73,25 @@ func TestPeerLies(t *testing.T) {
 			}
 		}
 		wantValue(t, c.moveTo(victim), "before", "1")
+	})
+}
+
+// TestPeerClaimsTheLargestTerm checks that the shard can still elect a leader.
+func TestPeerClaimsTheLargestTerm(t *testing.T) {
+	withLeader(t, func(t *testing.T, c *testCluster, first served) {
+		liar := c.others(first.node)[0]
+		m := first.node.groups[0].member.Load()
+		to, err := liar.host.cfg.dial(t.Context(), first.node.name, m.service(m.id))
+		must(t, err)
+		defer to.close()
+		term := maxTerm()
+		must(t, to.send(appendRequest(to.frame(), kindAppend, note{id: liar.id}, &raft.AppendEntriesRequest{Term: term})))
+		_, err = readAnswer(to, new(raft.AppendEntriesResponse))
+		must(t, err)
+		next := c.next(first)
+		wantValue(t, next, "before", "1")
+		if got := next.node.groups[0].member.Load().CurrentTerm(); got <= term {
+			t.Errorf("got term %d, want one above %d", got, term)
+		}
 	})
 }
