@@ -149,7 +149,7 @@ func (s *Service) runSchedule() {
 		select {
 		case <-next.C:
 		case <-s.schedule.changed:
-		case <-s.ended:
+		case <-ctx.Done():
 		}
 		next.Stop()
 	}
