@@ -207,9 +207,10 @@ func (s *Session) appendFailed(a *appended, forGroup bool) (lacks bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		loaded := !s.asleep() && s.extra != nil && a.seq <= s.extra.reader.loaded
-		handedOn := a.inRAM && loaded // if the Session has ended
-		if s.in(ended) {              // the hand-on may have failed, too, so QoS 1 does not rely on it
-			lacks = forGroup && (!handedOn || !a.qos2 && a.will == nil)
+		if s.in(ended) {
+			handedOn := a.inRAM && loaded
+			onlyOnce := a.qos2 || a.will != nil // others do not rely on the hand-on, which may have failed, too
+			lacks = forGroup && (!handedOn || !onlyOnce)
 			return
 		}
 		lacks = a.will == nil || !a.inRAM
