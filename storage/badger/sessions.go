@@ -12,18 +12,15 @@ func (s *Store) Sessions(f func(key broker.SessionKey, r *broker.SessionRecord))
 	return s.LendSessions(func(key broker.SessionKey, r *broker.SessionRecord) { f(key, new(*r)) })
 }
 
-// deposedEvery is after how many records a leader asks whether it still leads, which costs a reading of the clock.
-const deposedEvery = 256
-
 // LendSessions implements broker.SessionLender.
 func (s *Store) LendSessions(f func(key broker.SessionKey, r *broker.SessionRecord)) error {
 	return s.whole("sessions", func(txn *bdb.Txn) error {
 		var k broker.SessionKey
 		r := new(broker.SessionRecord)
-		now, read := s.clock.now(), 0
+		now := s.clock.now()
 		for _, kind := range []byte{kindSession, kindLongSession} {
 			err := s.each(txn, []byte{kind}, func(key, value []byte, _ *bdb.Item) error {
-				if read++; read%deposedEvery == 0 && s.deposed() != nil {
+				if s.deposed() != nil {
 					return errStopped
 				}
 				if value[min(1, len(value)-1)]&recordWill != 0 {
