@@ -21,8 +21,8 @@ type Versions struct {
 
 func (v Versions) overlap(w Versions) bool { return min(v.Newest, w.Newest) >= max(v.Oldest, w.Oldest) }
 
-// Current is what this release speaks.
-var Current = Versions{Oldest: 1, Newest: 1}
+// Current is what this release speaks. A service sends what version 2 has added only on a connection of that version.
+var Current = Versions{Oldest: 1, Newest: 2}
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 

@@ -64,7 +64,7 @@ func TestGreetings(t *testing.T) {
 func FuzzGreeting(f *testing.F) {
 	greetings(f, func(input []byte, _ string) { f.Add(input) })
 	f.Fuzz(func(t *testing.T, input []byte) {
-		if got := greet(input); strings.HasPrefix(got, "accepts") && !strings.Contains(got, "at version 1,") {
+		if got := greet(input); strings.HasPrefix(got, "accepts") && !strings.Contains(got, "at version 1,") && !strings.Contains(got, "at version 2,") {
 			t.Errorf("%q: %s", input, got)
 		}
 	})
