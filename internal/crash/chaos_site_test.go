@@ -3,6 +3,7 @@
 package crash
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -32,6 +33,7 @@ type site struct {
 // host is the machine of one node.
 type host struct {
 	name, ip string
+	binary   string // if not empty, it replaces the site's
 	cmd      *exec.Cmd
 	exit     chan struct{} // closed when cmd has ended
 }
@@ -100,7 +102,7 @@ func (s *site) start(h *host) {
 		s.t.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.Command("ip", "netns", "exec", h.name, s.binary, "serve", "--allow-anonymous", "--data", h.name+"/data",
+	cmd := exec.Command("ip", "netns", "exec", h.name, cmp.Or(h.binary, s.binary), "serve", "--allow-anonymous", "--data", h.name+"/data",
 		"--listen", "mqtt://"+h.ip+":1883", "--api", h.ip+":8088",
 		"--node", h.name, "--cluster", h.ip+":7946", "--join", strings.Join(s.addresses("7946"), ","), "--cluster-certs", "holdfast-certs/"+h.name)
 	// Mailboxes must not overflow while their clients are away.
