@@ -27,10 +27,13 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	if cfg.OwnsProcess {
 		s.Loops = reserveProcessors(s.Loops)
 	}
-	engine, err := netloop.New(netloop.Config{Loops: s.Loops, Park: c.Cluster.Listen != ""})
+	loops := netloop.Config{Loops: s.Loops, Park: c.Cluster.Listen != ""}
+	cfg.showTests(&loops)
+	engine, err := netloop.New(loops)
 	if err != nil {
 		return nil, err
 	}
+	cfg.showTests(engine)
 	n := &Node{cfg: cfg, listeners: listeners, engine: engine, refusals: refusal.New(refusal.Config{Logger: log}), settings: cfg.checkable(c)}
 	n.opening = newLoads(cores())
 	serve := n.serveAlone
@@ -114,6 +117,7 @@ func (n *Node) prepare() (err error) {
 	n.guard.watchBans(bans)
 	n.logins = login.NewPool(login.Config{Timeout: loginTimeout(&c.Auth)})
 	n.fronts.Logins = n.logins
+	n.cfg.showTests(&n.brokers, &n.fronts)
 	return nil
 }
 

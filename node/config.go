@@ -102,3 +102,15 @@ func (c Config) withDefaults() Config {
 	}
 	return c
 }
+
+// showTests passes parts of a node, or their configurations, to the hooks of this module's tests. These change what
+// no setting can, such as the clocks. It is no promise to other programs.
+func (c *Config) showTests(parts ...any) {
+	for _, h := range c.Hooks {
+		if test, ok := h.(interface{ PartForTest(any) }); ok {
+			for _, part := range parts {
+				test.PartForTest(part)
+			}
+		}
+	}
+}

@@ -55,6 +55,7 @@ func (n *Node) openHome(settings broker.Config, shard int, read func()) (*home, 
 	mc := n.fronts
 	mc.Broker = h.broker
 	h.mqtt = mqtt.NewServer(mc, n.engine)
+	n.cfg.showTests(h.broker, h.mqtt)
 	h.native = newNatives(&mc, &c.Broker, n.engine, n.wantsClients)
 	h.ctx, h.stopped = context.WithCancel(context.Background())
 	return h, nil

@@ -64,7 +64,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	for i := range cfg.Nodes {
 		c.Restart(i)
 	}
-	c.Await("a healthy cluster", func(s overview.Cluster) bool { return s.Health == overview.Healthy && len(s.Nodes) == cfg.Nodes })
+	c.awaitHealth()
 	return c
 }
 
@@ -185,6 +185,23 @@ func (c *Cluster) Leader(n int) (i int) {
 		return err == nil
 	})
 	return i
+}
+
+// Leaderships waits until the cluster is healthy, and returns how often a node has begun to lead a shard. On a busy
+// machine elections happen by themselves and close connections. A test that has failed while this number has
+// grown should try again.
+func (c *Cluster) Leaderships() (n int) {
+	c.t.Helper()
+	c.awaitHealth()
+	for i := range c.nodes {
+		n += strings.Count(c.Log(i), "msg=cluster_shard_leading")
+	}
+	return n
+}
+
+func (c *Cluster) awaitHealth() {
+	c.t.Helper()
+	c.Await("a healthy cluster", func(s overview.Cluster) bool { return s.Health == overview.Healthy && len(s.Nodes) == c.cfg.Nodes })
 }
 
 // Await waits until ok accepts the state of the cluster as each running node sees it. what names the condition
