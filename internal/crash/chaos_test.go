@@ -49,8 +49,8 @@ func TestChaos(t *testing.T) {
 			t.Errorf("%s has no retained message", topic.name)
 		}
 	}
-	t.Logf("%d nodes, %d faults, %d takeovers, %d retained messages read", len(s.hosts), faults, len(r.ledger.takeovers), len(r.ledger.readings))
-	if len(r.ledger.takeovers) == 0 {
+	t.Logf("%d nodes, %d faults, %d takeovers, %d retained messages read", len(s.hosts), faults, r.ledger.takeovers, r.ledger.readings)
+	if r.ledger.takeovers == 0 {
 		t.Error("no connection was taken over: the run proves nothing")
 	}
 	judge(t, r)
@@ -213,7 +213,7 @@ func (p *prober) read(ctx context.Context, topic int) bool {
 		return false
 	}
 	defer c.close(false)
-	_, asked := p.ledger.now()
+	ackedEnd := p.ledger.ackedEnd(topic)
 	filter := p.ledger.topics[topic].name + []string{"", "/#"}[rand.IntN(2)]
 	_ = c.write(packet.AppendSubscribe(nil, c.version, &packet.Subscribe{PacketID: 1, Filters: []packet.Filter{{TopicFilter: filter}}})) // an error shows in next
 	for {
@@ -227,7 +227,7 @@ func (p *prober) read(ctx context.Context, topic int) bool {
 			if err != nil || int(k.topic) != topic {
 				p.ledger.fault(ruleProtocol, nil, "%s has the retained message %s: %v", filter, k, err)
 			}
-			p.ledger.readRetained(k, asked)
+			p.ledger.readRetained(k, ackedEnd)
 			return true
 		}
 	}

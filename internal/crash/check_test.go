@@ -12,20 +12,22 @@ import (
 )
 
 // play records a story in a ledger. Each line is a step. The clients are 0 and up, the topics a
-// (QoS 1) and b (QoS 2):
+// (QoS 1), b (QoS 2), c (the inbox of client 9) and d (Wills):
 //
 //	sub CLIENT FILTER QOS     SUBACK
 //	EVENT CLIENT MESSAGE      an event of a message of publisher 0, such as a3
 //	kill                      the server ends and another one starts
 //	cluster                   the server is a cluster
+//	strict                    publisher 0 keeps its order when it sends again
 //	twin served|closed        a connection is asked something after it was taken over
 //	reads CLIENT MESSAGE      a new subscription gets a retained message
 //	2s                        time passes
 func play(t *testing.T, story string) *ledger {
 	t.Helper()
-	l := newLedger([]topic{{name: "a", qos: 1, inbox: -1}, {name: "b", qos: 2, inbox: -1}, {name: "inbox/crash-9", qos: 2, inbox: 9}})
+	l := newLedger([]topic{{name: "a", qos: 1, inbox: -1}, {name: "b", qos: 2, inbox: -1}, {name: "inbox/crash-9", qos: 2, inbox: 9}, {name: "d", qos: 1, inbox: -1, will: true}})
 	kinds := map[string]kind{
 		"send": sent, "acked": acked, "refused": refused, "gets": received, "has": repeated, "acks": ackSent, "seen": ackSeen, "loses": abandoned,
+		"cancels": cancelled,
 	}
 	for line := range strings.SplitSeq(story, ";") {
 		f := strings.Fields(line)
@@ -36,10 +38,12 @@ func play(t *testing.T, story string) *ledger {
 			l.killed()
 		case f[0] == "cluster":
 			l.cluster = true
+		case f[0] == "strict":
+			l.keepsOrder[0] = true
 		case f[0] == "twin":
 			l.tookOver("c", f[1] == "served")
 		case f[0] == "reads":
-			l.readRetained(key{0, uint16(f[2][0] - 'a'), uint32(f[2][1] - '0')}, l.order)
+			l.readRetained(key{0, uint16(f[2][0] - 'a'), uint32(f[2][1] - '0')}, l.ackedEnd(int(f[2][0]-'a')))
 		case len(f) == 1:
 			d, err := time.ParseDuration(f[0])
 			if err != nil {
@@ -81,6 +85,16 @@ func TestCheck(t *testing.T) {
 		{"cluster: QoS 2 to two members", "cluster; sub 1 $share/g/b 2; sub 2 $share/g/b 2; send 0 b0; gets 1 b0; gets 2 b0", []rule{ruleOnce}},
 		{"cluster: overtaken", "cluster; sub 1 a 1; send 0 a0; send 0 a1; gets 1 a1; gets 1 a0", []rule{ruleOrder}},
 		{"cluster: refused and overtaken", "cluster; sub 1 a 1; send 0 a0; send 0 a1; refused 0 a0; gets 1 a1; gets 1 a0", nil},
+		{"cluster: sent again and overtaken", "cluster; sub 1 a 1; send 0 a0; send 0 a1; gets 1 a1; send 0 a0; gets 1 a0", nil},
+		{"strict: sent again and overtaken", "cluster; strict; sub 1 a 1; send 0 a0; send 0 a1; gets 1 a1; send 0 a0; gets 1 a0", []rule{ruleOrder}},
+		{"strict: first sent before SUBACK", "cluster; strict; send 0 a0; sub 1 a 1; send 0 a1; gets 1 a1; send 0 a0; gets 1 a0", nil},
+		{"group, arrives before SUBACK", "sub 1 $share/g/a 1; send 0 a0; acked 0 a0; gets 2 a0; sub 2 $share/g/a 1", nil},
+		{"Wills in any order", "sub 1 d 1; send 0 d0; acked 0 d0; send 0 d1; acked 0 d1; gets 1 d1; gets 1 d0", nil},
+		{"Will lost", "sub 1 d 1; send 0 d0; acked 0 d0", []rule{ruleWill}},
+		{"Will without CONNACK, or DISCONNECT in doubt", "sub 1 d 1; send 0 d0; send 0 d1; gets 1 d1", nil},
+		{"Will deleted", "sub 1 d 1; send 0 d0; cancels 0 d0", nil},
+		{"Will after DISCONNECT", "sub 1 d 1; send 0 d0; cancels 0 d0; gets 1 d0", []rule{ruleWill}},
+		{"Will before the proof of DISCONNECT", "sub 1 d 1; send 0 d0; gets 1 d0; cancels 0 d0", []rule{ruleWill}},
 		{"taken over", "twin closed", nil},
 		{"two live connections", "twin closed; twin served", []rule{ruleSingle}},
 		{"retained", "send 0 a0; acked 0 a0; send 0 a1; reads 1 a0; acked 0 a1", nil},
@@ -99,7 +113,7 @@ func TestCheck(t *testing.T) {
 		{"nobody has sent it", "sub 1 a 1; gets 1 a0", []rule{ruleProtocol}},
 
 		{"out of order", "sub 1 a 1; send 0 a0; send 0 a1; gets 1 a1; gets 1 a0", []rule{ruleOrder}},
-		{"two behind one", "sub 1 a 1; send 0 a0; send 0 a1; send 0 a2; gets 1 a2; gets 1 a0; gets 1 a1", []rule{ruleOrder}},
+		{"two behind one", "sub 1 a 1; send 0 a0; send 0 a1; send 0 a2; gets 1 a2; gets 1 a0; gets 1 a1", []rule{ruleOrder, ruleOrder}},
 		{"repeated from the first", "sub 1 a 1; send 0 a0; send 0 a1; gets 1 a0; gets 1 a1; kill; gets 1 a0; gets 1 a1", nil},
 		{"a gap is closed too late", "sub 1 a 1; send 0 a0; send 0 a1; gets 1 a1; kill; send 0 a0; gets 1 a0; gets 1 a1", []rule{ruleOrder}},
 		{"two topics", "sub 1 + 2; send 0 a0; send 0 b0; gets 1 b0; gets 1 a0", nil},
@@ -121,15 +135,78 @@ func TestCheck(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := play(t, tt.story)
-				var got []rule
-				for _, f := range l.check() {
-					got = append(got, f.rule)
-				}
+				got := rulesOf(l.check())
 				if !slices.Equal(got, tt.want) {
 					t.Errorf("got %v, want %v:\n%s", got, tt.want, l.report(l.check()))
 				}
 			})
 		})
+	}
+}
+
+func rulesOf(faults []fault) (rules []rule) {
+	for _, f := range faults {
+		rules = append(rules, f.rule)
+	}
+	return rules
+}
+
+func TestCheckSoFar(t *testing.T) {
+	const two = "cluster; sub 1 a 1; send 0 a0; send 0 a1; "
+	for _, tt := range []struct {
+		name, story string
+		want        []rule
+	}{
+		{"on its way", two + "acked 0 a0; acked 0 a1; gets 1 a0", nil},
+		{"skipped", two + "acked 0 a0; gets 1 a1", []rule{ruleAcked}},
+		{"skipped, but may be refused", two + "gets 1 a1", nil},
+		{"skipped, but sent again", two + "send 0 a0; acked 0 a0; gets 1 a1", nil},
+		{"strict: skipped and sent again", "strict; " + two + "send 0 a0; acked 0 a0; gets 1 a1", []rule{ruleAcked}},
+		{"overtaken, but may be refused", two + "gets 1 a1; gets 1 a0", nil},
+		{"overtaken", two + "gets 1 a1; gets 1 a0; acked 0 a0", []rule{ruleOrder}},
+		{"a group has no order", "sub 1 $share/g/a 1; send 0 a0; send 0 a1; acked 0 a0; gets 1 a1", nil},
+		{"QoS 2 twice", "sub 1 b 2; send 0 b0; gets 1 b0; gets 1 b0", []rule{ruleOnce}},
+		{"Will is late", "sub 1 d 1; send 0 d0; acked 0 d0; send 0 d1; gets 1 d1; 5m", nil},
+		{"Will is too late", "sub 1 d 1; send 0 d0; acked 0 d0; 7m", []rule{ruleWill}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := play(t, tt.story)
+				if got := rulesOf(l.checkSoFar()); !slices.Equal(got, tt.want) {
+					t.Errorf("got %v, want %v:\n%s", got, tt.want, l.report(l.checkSoFar()))
+				}
+			})
+		})
+	}
+}
+
+// TestForget checks that the ledger of a cluster stays small, and still finds faults among old messages.
+func TestForget(t *testing.T) {
+	const messages, lost = 10_000, 7
+	l := play(t, "cluster; sub 1 $share/g/b 2; sub 2 $share/g/b 2")
+	l.keep = 20
+	for n := range uint32(messages) {
+		for _, k := range []key{{0, 1, n}, {0, 2, n}} { // the owner of the inbox is away
+			l.note(k, event{kind: sent})
+			l.note(k, event{kind: acked})
+		}
+		if n != lost {
+			l.note(key{0, 1, n}, event{kind: received, client: uint16(1 + n%2)})
+		}
+	}
+	if got, intervals := len(l.messages), len(l.streams[key{0, 1, 0}].recipients[0].got); got > 2*l.keep || intervals != 2 {
+		t.Errorf("got %d histories and %d intervals, want at most %d, and 2", got, intervals, 2*l.keep)
+	}
+	for n := range uint32(messages) {
+		l.note(key{0, 2, n}, event{kind: received, client: 9})
+	}
+	l.note(key{0, 1, 100}, event{kind: received, client: 2})
+	faults := l.check()
+	if got, want := rulesOf(faults), []rule{ruleOnce, ruleAcked}; !slices.Equal(got, want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+	if m := faults[1].message; m == nil || m.key.number != lost || len(m.events) != 2 {
+		t.Errorf("got the history %v, want that of the lost message", m)
 	}
 }
 

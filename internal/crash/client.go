@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,11 +89,15 @@ var errRound = errors.New("the server was killed meanwhile")
 // sent again.
 func (c *client) connect(ctx context.Context) (*visit, error) {
 	round, _ := c.ledger.now()
-	nc, err := dial(ctx, c.addresses[c.rng.IntN(len(c.addresses))], c.version)
+	node := c.rng.IntN(len(c.addresses))
+	nc, err := dial(ctx, c.addresses[node], c.version)
 	if err != nil {
 		return nil, err
 	}
 	v := &visit{client: c, conn: nc, round: round, window: c.temper.window, inFlight: make(map[packet.PacketID]bool)}
+	if c.ledger.cluster {
+		v.node = uint8(node + 1)
+	}
 	err = v.shakeHands(ctx)
 	if now, _ := c.ledger.now(); err == nil && now != round {
 		err = errRound
@@ -164,7 +169,7 @@ type registry struct {
 func (r *registry) add(c *conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.conns = append(r.conns, c)
+	r.conns = append(slices.DeleteFunc(r.conns, (*conn).closed), c)
 }
 
 // breakAll ends all connections like a network failure.

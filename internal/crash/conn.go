@@ -96,6 +96,16 @@ func (c *conn) close(reset bool) {
 	c.wg.Wait()
 }
 
+// closed reports whether close has been called.
+func (c *conn) closed() bool {
+	select {
+	case <-c.quit:
+		return true
+	default:
+		return false
+	}
+}
+
 var errSilent = errors.New("the server does not answer")
 
 // next waits for a packet.

@@ -74,13 +74,7 @@ func judge(t *testing.T, r *run) {
 	if text := r.ledger.report(r.ledger.check()); text != "" {
 		t.Errorf("CRASH_SEED=%d\n%s", r.seed, text)
 	}
-	n := 0
-	for _, m := range r.ledger.all() {
-		if m.first(received) != nil {
-			n++
-		}
-	}
-	if n < 100 {
+	if n := r.ledger.count(received); n < 100 {
 		t.Errorf("got %d messages received, want 100 or more: the run proves nothing", n)
 	}
 }

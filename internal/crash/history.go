@@ -13,7 +13,7 @@ const mostPerRule = 5
 var kindTexts = map[kind]string{
 	sent: "-> PUBLISH", acked: "<- acknowledged", refused: "<- refused", completed: "<- PUBCOMP",
 	abandoned: "   given up with the Session", received: "<- PUBLISH, new", repeated: "<- PUBLISH, had it",
-	ackSent: "-> acknowledgement", ackSeen: "   acknowledgement read by the server",
+	ackSent: "-> acknowledgement", ackSeen: "   acknowledgement read by the server", cancelled: "   DISCONNECT taken by the server",
 }
 
 // report describes errors, each with the history of its message. It returns "" if there are none.
@@ -21,6 +21,8 @@ func (l *ledger) report(faults []fault) string {
 	if len(faults) == 0 {
 		return ""
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var b strings.Builder
 	slices.SortStableFunc(faults, func(a, b fault) int { return cmp.Compare(a.rule, b.rule) })
 	for len(faults) > 0 {
@@ -56,12 +58,15 @@ func (l *ledger) history(m *message) string {
 		for ; round < len(l.kills) && l.kills[round].order < e.order; round++ {
 			fmt.Fprintf(&b, "    %9.3f s  SIGKILL ends round %d\n", l.kills[round].at.Seconds(), round)
 		}
-		dup := ""
+		dup, node := "", ""
+		if e.node > 0 {
+			node = fmt.Sprint(" at n", e.node)
+		}
 		if e.dup {
 			dup = " DUP"
 		}
-		fmt.Fprintf(&b, "    %9.3f s  round %-3d client %-3d %s%s (Packet Identifier %d)\n",
-			e.at.Seconds(), e.round, e.client, kindTexts[e.kind], dup, e.id)
+		fmt.Fprintf(&b, "    %9.3f s  round %-3d client %-3d %s%s (Packet Identifier %d)%s\n",
+			e.at.Seconds(), e.round, e.client, kindTexts[e.kind], dup, e.id, node)
 	}
 	return b.String()
 }

@@ -23,6 +23,8 @@ const (
 	repeated              // a QoS 2 PUBLISH arrived again before its PUBREL
 	ackSent               // PUBACK or PUBREC by the subscriber, recorded before it is sent
 	ackSeen               // the server has certainly read that acknowledgement
+	cancelled             // the server has certainly taken the DISCONNECT that deletes this Will
+	kinds                 // their number
 )
 
 // event is an event in the history of a message.
@@ -34,6 +36,7 @@ type event struct {
 	id     packet.PacketID
 	kind   kind
 	dup    bool
+	node   uint8 // of a cluster, from 1; 0 if it is not known
 }
 
 // message is a message with its history, in order.
@@ -47,7 +50,6 @@ type subscription struct {
 	client int
 	filter string
 	qos    packet.QoS
-	since  uint64 // order of the SUBACK; 0 if it existed from the beginning
 }
 
 // ledger records what all clients have seen. Its methods are safe for concurrent use.
@@ -56,16 +58,28 @@ type ledger struct {
 	began   time.Time
 	topics  []topic
 	cluster bool // the server is a cluster with faults, which may refuse clients and repeat QoS 1
+	// keepsOrder has the publishers whose messages must not be overtaken in a cluster even if they are sent again.
+	keepsOrder map[uint16]bool
 
 	mu            sync.Mutex
 	order         uint64
 	round         uint16
-	kills         []kill // by round; the last round has no kill
-	messages      map[key]*message
+	kills         []kill          // by round; the last round has no kill
+	streams       map[key]*stream // by the key of their message 0
 	subscriptions []subscription
-	faults        []fault
-	takeovers     []takeover
-	readings      []reading
+	faults        []fault // that clients have reported
+	violations    []fault // that the ledger has found in events
+	overtakings   []overtaking
+
+	// Histories. In a cluster they only explain faults, and old ones are forgotten.
+	messages map[key]*message
+	keep     int        // bounds recent and overdue
+	recent   []*message // the oldest first
+	overdue  []*message // no longer recent, but still missing somewhere
+
+	counts    [kinds]int
+	takeovers int
+	readings  int // of retained messages
 }
 
 // kill is the moment at which a round's server ended.
@@ -75,7 +89,10 @@ type kill struct {
 }
 
 func newLedger(topics []topic) *ledger {
-	return &ledger{began: time.Now(), topics: topics, messages: make(map[key]*message)}
+	return &ledger{
+		began: time.Now(), topics: topics, keepsOrder: make(map[uint16]bool),
+		streams: make(map[key]*stream), messages: make(map[key]*message), keep: 100_000,
+	}
 }
 
 // stepLocked returns the order and time for a new event.
@@ -92,17 +109,66 @@ func (l *ledger) note(k key, e event) {
 	if m == nil {
 		m = &message{key: k}
 		l.messages[k] = m
+		if l.cluster {
+			l.recent = append(l.recent, m)
+			l.forgetLocked()
+		}
 	}
 	e.order, e.at = l.stepLocked()
 	m.events = append(m.events, e)
+	l.counts[e.kind]++
+	l.applyLocked(m, e)
+}
+
+// forgetLocked keeps the number of histories below 2*keep. It prefers those of messages that may be lost.
+func (l *ledger) forgetLocked() {
+	if len(l.recent) <= l.keep {
+		return
+	}
+	oldest := l.recent[0]
+	l.recent[0], l.recent = nil, l.recent[1:]
+	if !l.streamLocked(oldest.key).lacks(oldest.key.number) {
+		delete(l.messages, oldest.key)
+		return
+	}
+	if l.overdue = append(l.overdue, oldest); len(l.overdue) < l.keep {
+		return
+	}
+	kept := 0
+	l.overdue = slices.DeleteFunc(l.overdue, func(m *message) bool {
+		if kept < l.keep/2 && l.streamLocked(m.key).lacks(m.key.number) {
+			kept++
+			return false
+		}
+		delete(l.messages, m.key)
+		return true
+	})
+}
+
+// count returns the number of events of a kind so far.
+func (l *ledger) count(k kind) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.counts[k]
+}
+
+// arrived reports whether a client has got a message.
+func (l *ledger) arrived(client int, k key) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.streamLocked(k).arrived(uint16(client), k.number)
 }
 
 // subscribed records a SUBACK.
 func (l *ledger) subscribed(client int, filter string, q packet.QoS) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	order, _ := l.stepLocked()
-	l.subscriptions = append(l.subscriptions, subscription{client, filter, q, order})
+	l.stepLocked()
+	sub := subscription{client, filter, q}
+	l.subscriptions = append(l.subscriptions, sub)
+	for _, s := range l.streams {
+		s.subscribe(sub)
+	}
 }
 
 // fault records an error that is visible at once. It concerns message k, or no message if k is nil.
@@ -114,7 +180,17 @@ func (l *ledger) fault(rule rule, k *key, format string, args ...any) {
 	if k != nil {
 		f.message = l.messages[*k]
 	}
-	l.faults = append(l.faults, f)
+	if len(l.faults) < mostFaults {
+		l.faults = append(l.faults, f)
+	}
+}
+
+// violateLocked records an error that the latest event proves. m may be nil.
+func (l *ledger) violateLocked(rule rule, m *message, format string, args ...any) {
+	if len(l.violations) < mostFaults {
+		text := fmt.Sprintf("at %.3f s: ", time.Since(l.began).Seconds()) + fmt.Sprintf(format, args...)
+		l.violations = append(l.violations, fault{rule, text, m})
+	}
 }
 
 // killed records the end of the round's server. It must be called after the process has ended and
@@ -134,7 +210,7 @@ func (l *ledger) now() (round uint16, events uint64) {
 	return l.round, l.order
 }
 
-// all returns the messages in the order of their keys. The ledger must not change afterwards.
+// all returns the messages that have a history, in the order of their keys. The ledger must not change afterwards.
 func (l *ledger) all() []*message {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,6 +20,8 @@ type topic struct {
 	inbox int
 	// retain makes its messages retained.
 	retain bool
+	// will says that its messages are Wills. They have no order.
+	will bool
 }
 
 // arrivesAs returns the Topic Name under which a client gets the messages.

@@ -16,7 +16,6 @@ import (
 func (l *ledger) checkPrefix(round uint16, cutBytes int64, most int) (faults []fault, missing int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	rs := l.recipients()
 	var gone []*message
 	lastKept := event{}
 	var lastKeptMessage *message
@@ -25,7 +24,7 @@ func (l *ledger) checkPrefix(round uint16, cutBytes int64, most int) (faults []f
 		if !m.settledIn(round) {
 			continue
 		}
-		if !slices.ContainsFunc(rs, func(r *recipient) bool { return l.lacks(r, m) }) {
+		if !l.streamLocked(m.key).lacks(m.key.number) {
 			if s := m.first(sent); s.order > lastKept.order {
 				lastKept, lastKeptMessage = *s, m
 			}

@@ -186,16 +186,15 @@ func (r *run) abort() {
 
 // summary returns the number of events of each kind.
 func (r *run) summary() string {
-	counts := make(map[kind]int)
-	messages := r.ledger.all()
-	for _, m := range messages {
-		for _, e := range m.events {
-			counts[e.kind]++
-		}
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
+	counts, messages := r.ledger.counts, 0
+	for _, s := range r.ledger.streams {
+		messages += int(s.next)
 	}
 	_, longest := r.server.lastLines()
 	return fmt.Sprintf("%d messages sent %d times, %d acknowledged, %d refused, %d given up; %d arrivals, %d repeats; "+
 		"%d acknowledgements, %d known to be read; %d kills, longest start %v",
-		len(messages), counts[sent], counts[acked], counts[refused], counts[abandoned], counts[received], counts[repeated],
+		messages, counts[sent], counts[acked], counts[refused], counts[abandoned], counts[received], counts[repeated],
 		counts[ackSent], counts[ackSeen], len(r.ledger.kills), longest.Round(time.Millisecond))
 }

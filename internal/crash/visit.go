@@ -19,7 +19,8 @@ type visit struct {
 	client *client
 	conn   *conn
 	round  uint16
-	window int // maximum number of unacknowledged messages
+	node   uint8 // as in event
+	window int   // maximum number of unacknowledged messages
 
 	owed     []owedAck                // acknowledgements that the client delays
 	unread   []owedAck                // acknowledgements sent, but not certainly read by the server
@@ -35,6 +36,9 @@ type owedAck struct {
 	id  packet.PacketID
 	key key
 }
+
+// mostOwed is how many acknowledgements a client collects for one write while more packets wait.
+const mostOwed = 32
 
 // errLeave means that the client itself ends the connection.
 var errLeave = errors.New("the client leaves")
@@ -62,7 +66,7 @@ func (v *visit) appendPublish(b []byte, o *outgoing, dup bool) []byte {
 }
 
 func (v *visit) note(k key, e event) {
-	e.client, e.round = uint16(v.client.index), v.round
+	e.client, e.round, e.node = uint16(v.client.index), v.round, v.node
 	v.client.ledger.note(k, e)
 }
 
@@ -95,7 +99,7 @@ func (v *visit) run(ctx context.Context) leave {
 				return leaveClose
 			}
 			err = v.packet(f)
-			if s, _ := c.board.look(); err == nil && len(v.owed) > 0 {
+			if s, _ := c.board.look(); err == nil && len(v.owed) > 0 && (len(v.conn.frames) == 0 || len(v.owed) >= mostOwed) {
 				if t.late.most == 0 || s == draining {
 					err = v.flush()
 				} else if late == nil {
