@@ -182,6 +182,9 @@ func (c *Cluster) serveCall(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
+	if req.To != "" && req.To != c.self.ID { // so that the caller looks the name up again
+		w.Header().Set("Connection", "close")
+	}
 	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 	defer cancel()
 	a, err := c.answer(ctx, req)

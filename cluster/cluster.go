@@ -38,6 +38,7 @@ type Config struct {
 	Listen    string
 	Advertise string // empty means Listen
 	Seeds     []string
+	Expect    int
 	Certs     string // a directory; empty means cleartext
 	Shards    int
 
@@ -80,7 +81,8 @@ type Cluster struct {
 	leader     atomic.Pointer[sighting]    // the last call from the leader of the meta group
 }
 
-// Open opens the directory and the ports. It does not wait for other nodes. The caller must close the Cluster.
+// Open opens the directory and the ports. It does not wait for other nodes. If the node's own name does not resolve
+// yet, Start opens the ports when it does. The caller must close the Cluster.
 func Open(cfg Config) (*Cluster, error) {
 	cfg.Advertise = cmp.Or(cfg.Advertise, cfg.Listen)
 	c := &Cluster{
@@ -92,11 +94,11 @@ func Open(cfg Config) (*Cluster, error) {
 		return nil, fmt.Errorf("data directory %s: %w", cfg.Store.Dir, err)
 	}
 	c.self = placement.Member{ID: c.dir.ID, Address: cfg.Advertise}
-	if err := c.openPorts(); err != nil {
+	if err := c.openNetwork(); err != nil {
 		return nil, errors.Join(err, c.dir.close())
 	}
 	c.ctx, c.stop = context.WithCancel(context.Background())
-	c.newcomer.founding = placement.NewFounding(c.self.ID)
+	c.newcomer.founding = placement.NewFounding(c.self.ID, cfg.Expect)
 	if s := c.dir.State; s != nil {
 		c.network.Belong(s.ID)
 		c.states.advance(s)
@@ -109,20 +111,19 @@ func Open(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-func (c *Cluster) openPorts() (err error) {
-	cfg := link.Config{Node: c.cfg.Node, Listen: linkAddress(c.cfg.Listen), Cluster: c.cfg.Name, Shards: c.cfg.Shards, Versions: c.cfg.Versions, Log: c.log}
+func (c *Cluster) openNetwork() (err error) {
+	cfg := link.Config{Node: c.cfg.Node, Cluster: c.cfg.Name, Shards: c.cfg.Shards, Versions: c.cfg.Versions, Log: c.log}
 	if c.cfg.Certs != "" {
 		if c.certs, err = certs.Open(c.cfg.Certs, c.cfg.Node); err != nil {
 			return fmt.Errorf("cluster.certs: %w", err)
 		}
 		cfg.Key, cfg.Credentials = c.certs.GossipKey, c.certs.Credentials
 	}
-	const advice = "%w: a node needs the port of --cluster and the one after it, on an address of its machine"
-	if c.network, err = link.Open(cfg); err != nil {
-		return fmt.Errorf(advice, err)
-	}
-	if c.gossip, err = openGossip(c, cfg.Key); err != nil {
-		return errors.Join(fmt.Errorf(advice, err), c.network.Close())
+	c.network, c.gossip = link.New(cfg), newGossip(c, cfg.Key)
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	defer cancel()
+	if err := c.openPorts(ctx); err != nil && !errors.Is(err, errOwnName) {
+		return errors.Join(err, c.network.Close())
 	}
 	return nil
 }
@@ -142,6 +143,7 @@ func (c *Cluster) Start(serve shard.ServeFunc) {
 		c.running.Go(func() { c.keepCopies(serve) })
 		c.running.Go(c.fetchStates)
 		c.running.Go(c.lead)
+		c.running.Go(c.followOwnName)
 		c.keepContact()
 	})
 }
@@ -168,7 +170,7 @@ func (c *Cluster) fail(err error) {
 }
 
 // Network returns the links to the other nodes.
-func (c *Cluster) Network() shard.Network { return c.network }
+func (c *Cluster) Network() shard.Network { return memberLinks{Network: c.network, nodes: c.Nodes} }
 
 // Shards returns the number of shards.
 func (c *Cluster) Shards() int { return c.cfg.Shards }

@@ -58,27 +58,32 @@ func (c *Cluster) tellAddress() {
 }
 
 // greetAll greets the other members. One may have a newer state, be back with an empty disk, or have been given
-// up by gossip, which never tries again by itself. While one is missing it greets the seeds, too.
+// up by gossip, which never tries again by itself. While one is missing it greets all addresses of the seeds, too.
 func (c *Cluster) greetAll(s *state) {
-	greet := func(address string, id placement.NodeID) (answer, bool) {
-		a, err := c.ask(c.ctx, address, request{Op: opHello, To: id})
-		ok := err == nil && a.From.Cluster == s.ID
+	meet := func(a answer, address string) bool {
+		ok := a.Error == nil && a.From.Cluster == s.ID
 		if ok {
 			c.beside(&c.contacting, a.From.Member, func() { c.gossip.meet(c.ctx, a.From, address) })
 		}
-		return a, ok
+		return ok
 	}
 	for _, m := range s.Table.Members {
 		if m.ID != c.self.ID {
 			c.beside(&c.contacting, m.ID, func() {
-				a, ok := greet(c.addressOf(m.ID), m.ID)
+				address := c.addressOf(m.ID)
+				a, err := c.ask(c.ctx, address, request{Op: opHello, To: m.ID})
+				ok := err == nil && meet(a, address)
 				c.reach.note(c.states.load().Table, c.self.ID, m.ID, a.Reach, ok)
 			})
 		}
 	}
 	if own, _ := c.reach.load(); len(own.Peers) < len(s.Table.Members)-1 {
-		for _, address := range c.cfg.Seeds {
-			c.beside(&c.contacting, address, func() { greet(address, "") })
+		for _, entry := range c.cfg.Seeds {
+			c.beside(&c.contacting, entry, func() {
+				for _, r := range c.askEach(entry) {
+					meet(r.answer, r.address.String())
+				}
+			})
 		}
 	}
 }
@@ -112,7 +117,7 @@ func (c *Cluster) advice(nodes int) []string {
 	case 2:
 		advice = append(advice, "a cluster of two nodes stops when either of them does: add a third")
 	}
-	if nodes > 1 && slices.Equal(c.cfg.Seeds, []string{c.self.Address}) {
+	if nodes > 1 && c.cfg.Expect == 0 && slices.Equal(c.cfg.Seeds, []string{c.self.Address}) {
 		advice = append(advice, "--join of "+c.cfg.Node+" lists only itself, so with an empty disk and no network it would form a second cluster: add other nodes to its list")
 	}
 	return advice

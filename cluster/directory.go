@@ -120,8 +120,8 @@ func (d *directory) begin(cfg Config) error {
 	switch {
 	case d.restored && found != cfg.Shards:
 		return fmt.Errorf("it was restored with %d shards, and cluster.shards is %d", found, cfg.Shards)
-	case d.restored && len(cfg.Seeds) != 1:
-		return fmt.Errorf("it was restored from a backup, so this node must form the cluster alone: start it with --join %s, and then the others", cfg.Advertise)
+	case d.restored && (len(cfg.Seeds) != 1 || cfg.Expect > 0):
+		return fmt.Errorf("it was restored from a backup, so this node must form the cluster alone: start it with --join %s and without --cluster-expect, and then the others", cfg.Advertise)
 	case d.ID.Name() == cfg.Node:
 		return nil
 	}

@@ -1,15 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/link"
@@ -28,7 +27,7 @@ var (
 
 // newcomer is the state of a node until it has entered a cluster.
 type newcomer struct {
-	waitsFor atomic.Pointer[string]
+	waitsFor atomic.Pointer[string] // nil unless keepTrying runs, which it also does for a member that waits for its name
 
 	mu       sync.Mutex // guards the rest
 	founding *placement.Founding
@@ -50,12 +49,21 @@ func (c *Cluster) answerAsNewcomer(req request) (answer, error) {
 
 // join returns nil when the node is a member, and an error if it never will be.
 func (c *Cluster) join() error {
+	if err := c.awaitPorts(); err != nil {
+		return err
+	}
 	if c.Formed() {
 		return c.checkClone()
 	}
+	return c.keepTrying(c.tryToJoin, func(err error) bool { return errors.Is(err, placement.ErrNameTaken) || errors.Is(err, errRestored) })
+}
+
+// keepTrying calls try until it returns nil or a final error. Other errors say what the node waits for.
+func (c *Cluster) keepTrying(try func(waited time.Duration) error, final func(error) bool) error {
+	defer c.newcomer.waitsFor.Store(nil)
 	for began := time.Now(); ; {
-		err := c.tryToJoin(time.Since(began))
-		if err == nil || errors.Is(err, placement.ErrNameTaken) || errors.Is(err, errRestored) {
+		err := try(time.Since(began))
+		if err == nil || final(err) {
 			return err
 		}
 		reason := err.Error()
@@ -86,47 +94,39 @@ func (c *Cluster) runsElsewhere(ctx context.Context, m placement.Member, run str
 
 // tryToJoin is one round of questions.
 func (c *Cluster) tryToJoin(waited time.Duration) error {
-	n, addresses := &c.newcomer, slices.Clone(c.cfg.Seeds)
+	n, entries := &c.newcomer, slices.Clone(c.cfg.Seeds)
 	n.mu.Lock()
 	if n.missedBy.within(time.Minute) {
-		addresses = append(addresses, n.missedBy.address)
+		entries = append(entries, n.missedBy.address)
 	}
 	n.mu.Unlock()
 
-	answers, errs := make([]answer, len(addresses)), make([]error, len(addresses))
+	replies := make([][]reply, len(entries))
 	var asking sync.WaitGroup
-	for i, address := range addresses {
-		asking.Go(func() { answers[i], errs[i] = c.ask(c.ctx, address, request{Op: opHello}) })
+	for i, entry := range entries {
+		asking.Go(func() { replies[i] = c.askEach(entry) })
 	}
 	asking.Wait()
 
-	var err error
-	seeds := make(map[string]placement.Seed)
-	for i, a := range answers {
-		if a.From.Cluster == "" {
-			seeds[addresses[i]] = placement.Seed{Member: a.From.Member, Sees: a.Sees, Why: whySilent(addresses[i], errs[i])}
-		} else if err = c.joinThrough(addresses[i]); err == nil || errors.Is(err, placement.ErrNameTaken) {
-			return err
+	var err, refused error
+	for _, r := range slices.Concat(replies...) {
+		if refusal, ok := errors.AsType[*link.Refusal](r.err); ok && refused == nil {
+			refused = refusal
+		}
+		if r.From.Cluster != "" {
+			if err = c.joinThrough(r.address.String()); err == nil || errors.Is(err, placement.ErrNameTaken) {
+				return err
+			}
 		}
 	}
-	if err != nil {
+	if err := cmp.Or(err, refused); err != nil {
 		return err
 	}
-	if refusal, ok := errors.AsType[*link.Refusal](errors.Join(errs...)); ok {
-		return refusal
+	seeds := make(map[string][]placement.Seed)
+	for i, entry := range entries {
+		seeds[entry] = seedsOf(entry, replies[i])
 	}
 	return c.found(seeds, waited)
-}
-
-// whySilent explains the error of a call, in words that are the same for each attempt.
-func whySilent(address string, err error) string {
-	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return "the name does not resolve"
-	}
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return "nothing listens for links at " + linkAddress(address)
-	}
-	return ""
 }
 
 // joinThrough enters the cluster of the node at address.
@@ -176,7 +176,7 @@ func (c *Cluster) checkVersions(ctx context.Context, s *state) error {
 }
 
 // found forms a cluster if this node is the one to do so.
-func (c *Cluster) found(seeds map[string]placement.Seed, waited time.Duration) error {
+func (c *Cluster) found(seeds map[string][]placement.Seed, waited time.Duration) error {
 	n := &c.newcomer
 	n.mu.Lock()
 	founders, err := n.founding.Decide(seeds)
@@ -187,6 +187,10 @@ func (c *Cluster) found(seeds map[string]placement.Seed, waited time.Duration) e
 	}
 	if missed || len(founders) < placement.Copies && waited < listenFirst {
 		return errAskAgain
+	}
+	if len(founders) == 1 && !namesNode(c.cfg.Seeds[0], c.self) {
+		return fmt.Errorf("%s leads only to this node, but may stand for others too: to form a cluster of several nodes give --cluster-expect, "+
+			"and for a cluster of one give --join %s", c.cfg.Seeds[0], c.self.Address)
 	}
 	table := placement.NewTable(founders, c.cfg.Shards)
 	if err := table.Check(c.cfg.Shards); err != nil {

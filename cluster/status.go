@@ -13,12 +13,10 @@ import (
 // Status asks all nodes how they are. It needs no majority, and waits 1.5 s at most.
 func (c *Cluster) Status(ctx context.Context) overview.Cluster {
 	s := c.states.load()
-	if s == nil {
-		reason := errAskAgain.Error()
-		if p := c.newcomer.waitsFor.Load(); p != nil {
-			reason = *p
-		}
-		return overview.Waiting(c.cfg.Name, c.cfg.Node, reason)
+	if reason := c.newcomer.waitsFor.Load(); reason != nil {
+		return overview.Waiting(c.cfg.Name, c.cfg.Node, *reason)
+	} else if s == nil {
+		return overview.Waiting(c.cfg.Name, c.cfg.Node, errAskAgain.Error())
 	}
 	locals := make(map[placement.NodeID]overview.Local)
 	var mu sync.Mutex

@@ -98,6 +98,7 @@ cluster:
   node: "" # the host name if empty
   listen: "" # HOST:PORT for gossip; links use the next port
   join: [] # HOST:PORT of the first nodes, this one included
+  expect: 0 # how many they are, if one name in join stands for them
   advertise: ""
   certs: "" # a directory from holdfast cluster certs
   plain: false

@@ -20,7 +20,7 @@ func clusterConfig(c *Config) (cluster.Config, error) {
 	store := datadir.Options(c.Settings)
 	store.Logger = c.Log
 	return cluster.Config{
-		Node: s.Node, Name: s.Name, Listen: s.Listen, Advertise: s.Advertise, Seeds: s.Seeds(), Certs: s.Certs, Shards: s.Shards,
+		Node: s.Node, Name: s.Name, Listen: s.Listen, Advertise: s.Advertise, Seeds: s.Seeds(), Expect: s.Expect, Certs: s.Certs, Shards: s.Shards,
 		Timeout: s.Timeout, RebuildAfter: s.RebuildAfter, MoveRate: int64(s.MoveRate), Store: store, Release: c.Version, Log: c.Log,
 	}, nil
 }

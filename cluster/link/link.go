@@ -37,7 +37,7 @@ var ErrNoService = errors.New("the node does not offer this service now")
 // Config configures a Network. Only Node and Listen are required.
 type Config struct {
 	Node   string // this node's name
-	Listen string // HOST:PORT; port 0 is any free port
+	Listen string // HOST:PORT; port 0 is any free port. Only Open uses it
 
 	// Nodes that differ in one of these refuse each other.
 	Cluster string
@@ -55,38 +55,63 @@ type Config struct {
 // Network is a node's end of all its links. It is safe for concurrent use.
 type Network struct {
 	cfg      Config
-	socket   net.Listener
 	refusals refusals
 	done     chan struct{}
 	running  sync.WaitGroup
 
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex   // guards the rest
+	socket    net.Listener // nil until Bind
 	clusterID string
 	services  map[string]*listener
 	open      map[*conn]struct{} // nil after Close
 	greeting  map[string]int     // accepted connections that no service has yet, by host
 }
 
-// Open opens the port. The caller must close the Network.
+// Open is New and Bind.
 func Open(cfg Config) (*Network, error) {
-	cfg.Versions = cmp.Or(cfg.Versions, Current)
-	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	lc := net.ListenConfig{KeepAliveConfig: keepAlive, Control: limitSilence}
-	lc.SetMultipathTCP(false) // it lacks the option that limitSilence sets
-	socket, err := lc.Listen(context.Background(), "tcp", cfg.Listen)
-	if err != nil {
+	n := New(cfg)
+	if err := n.Bind(cfg.Listen); err != nil {
 		return nil, err
 	}
-	n := &Network{
-		cfg: cfg, socket: socket, refusals: refusals{log: cfg.Log}, done: make(chan struct{}),
-		services: make(map[string]*listener), open: make(map[*conn]struct{}), greeting: make(map[string]int),
-	}
-	n.running.Go(n.accept)
 	return n, nil
 }
 
+// New returns a Network that has no port yet. The caller must close it.
+func New(cfg Config) *Network {
+	cfg.Versions = cmp.Or(cfg.Versions, Current)
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	return &Network{
+		cfg: cfg, refusals: refusals{log: cfg.Log}, done: make(chan struct{}),
+		services: make(map[string]*listener), open: make(map[*conn]struct{}), greeting: make(map[string]int),
+	}
+}
+
+// Bind opens the port. It must not be called again after it has succeeded, nor during or after Close.
+func (n *Network) Bind(address string) error {
+	lc := net.ListenConfig{KeepAliveConfig: keepAlive, Control: limitSilence}
+	lc.SetMultipathTCP(false) // it lacks the option that limitSilence sets
+	socket, err := lc.Listen(context.Background(), "tcp", address)
+	if err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.socket = socket
+	n.running.Go(func() { n.accept(socket) })
+	return nil
+}
+
 // Address returns the HOST:PORT on which the Network listens.
-func (n *Network) Address() string { return n.socket.Addr().String() }
+func (n *Network) Address() string { return n.addr().String() }
+
+func (n *Network) addr() net.Addr {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.socket == nil {
+		return new(net.TCPAddr)
+	}
+	return n.socket.Addr()
+}
 
 // Belong sets the identifier that the cluster got when it was formed. From then on the Network refuses nodes
 // that have another one.
@@ -124,16 +149,18 @@ func (n *Network) Dial(ctx context.Context, address, service string) (net.Conn, 
 }
 
 // Close closes the port, all listeners and all connections.
-func (n *Network) Close() error {
+func (n *Network) Close() (err error) {
 	n.mu.Lock()
-	open := n.open
+	socket, open := n.socket, n.open
 	n.open = nil
 	n.mu.Unlock()
 	if open == nil {
 		return nil
 	}
 	close(n.done)
-	err := n.socket.Close()
+	if socket != nil {
+		err = socket.Close()
+	}
 	for c := range open {
 		_ = c.Close()
 	}

@@ -41,7 +41,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-func (l *listener) Addr() net.Addr { return l.network.socket.Addr() }
+func (l *listener) Addr() net.Addr { return l.network.addr() }
 
 func (l *listener) Close() error {
 	n := l.network
@@ -54,9 +54,9 @@ func (l *listener) Close() error {
 	return nil
 }
 
-func (n *Network) accept() {
+func (n *Network) accept(port net.Listener) {
 	for {
-		socket, err := n.socket.Accept()
+		socket, err := port.Accept()
 		if err != nil {
 			select {
 			case <-n.done:

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,8 +13,8 @@ import (
 // modelSeed is a node of the join list.
 type modelSeed struct {
 	*Founding
-	cluster NodeID          // its founder; empty until the node has entered one
-	answers map[string]Seed // of this round
+	cluster NodeID            // its founder; empty until the node has entered one
+	answers map[string][]Seed // of this round
 	heardOf NodeID
 }
 
@@ -24,7 +25,7 @@ func TestNeverTwoClusters(t *testing.T) {
 	for seed := range 300 * *seeds {
 		r, nodes := rand.New(rand.NewPCG(seed, 0)), make(map[string]*modelSeed)
 		boot := func(name string, disk int) {
-			nodes[name] = &modelSeed{Founding: NewFounding(NodeID(fmt.Sprint(name, "/", disk))), answers: map[string]Seed{}}
+			nodes[name] = &modelSeed{Founding: NewFounding(NodeID(fmt.Sprint(name, "/", disk)), 0), answers: map[string][]Seed{}}
 		}
 		for _, name := range names {
 			boot(name, 0)
@@ -60,11 +61,11 @@ func (n *modelSeed) step(nodes map[string]*modelSeed, names []string, r *rand.Ra
 	if name := names[r.IntN(len(names))]; len(n.answers) < len(names) {
 		switch other := nodes[name]; {
 		case r.IntN(20) == 0:
-			n.answers[name] = Seed{}
+			n.answers[name] = []Seed{{}}
 		case other.cluster != "":
-			n.answers[name], n.heardOf = Seed{}, other.cluster
+			n.answers[name], n.heardOf = []Seed{{}}, other.cluster
 		default:
-			n.answers[name] = Seed{Member: Member{ID: other.self, Address: name}, Sees: other.Sees()}
+			n.answers[name] = []Seed{{Member: Member{ID: other.self, Address: name}, Sees: other.Sees()}}
 		}
 		return
 	}
@@ -75,22 +76,68 @@ func (n *modelSeed) step(nodes map[string]*modelSeed, names []string, r *rand.Ra
 	} else {
 		n.cluster = n.heardOf
 	}
-	n.answers, n.heardOf = map[string]Seed{}, ""
+	n.answers, n.heardOf = map[string][]Seed{}, ""
+}
+
+// A name stands for five nodes, three are expected, and each look-up gives any of them. Nobody hears of a cluster
+// but by asking one of its members.
+func TestNeverTwoClustersFromOneName(t *testing.T) {
+	names, formed := []string{"a", "b", "c", "d", "e"}, 0
+	for seed := range 300 * *seeds {
+		r, nodes := rand.New(rand.NewPCG(seed, 0)), make(map[string]*modelSeed)
+		for _, name := range names {
+			nodes[name] = &modelSeed{Founding: NewFounding(NodeID(name+"/0"), 3)}
+		}
+		var listed []string
+		var founders []NodeID
+		for step := range 200 {
+			if step%20 == 0 {
+				listed = slices.DeleteFunc(slices.Clone(names), func(string) bool { return r.IntN(3) == 0 })
+			}
+			n := nodes[names[r.IntN(len(names))]]
+			var answers []Seed
+			for _, name := range listed {
+				n.cluster = cmp.Or(n.cluster, nodes[name].cluster)
+				answers = append(answers, Seed{Member: Member{ID: nodes[name].self, Address: name}, Sees: nodes[name].Sees()})
+			}
+			if n.cluster != "" {
+				continue
+			}
+			if _, err := n.Decide(map[string][]Seed{"all": answers}); err == nil {
+				n.cluster, founders = n.self, append(founders, n.self)
+			}
+		}
+		if formed += len(founders); len(founders) > 1 {
+			t.Fatalf("seed %d: got clusters of %v, want one", seed, founders)
+		}
+	}
+	if formed < 100 {
+		t.Errorf("got a cluster in %d runs, want most", formed)
+	}
 }
 
 func TestDecideSaysWhy(t *testing.T) {
 	b := Seed{Member: Member{ID: "b/1", Address: "b"}, Sees: []NodeID{"a/1", "b/1"}}
 	a := Seed{Member: Member{ID: "a/1", Address: "a"}, Sees: b.Sees}
-	for want, seeds := range map[string]map[string]Seed{
-		"no answer from a":    {"a": {}, "b": b},
-		"list each node once": {"a": b, "b": b},
-		"both named b":        {"a": {Member: Member{ID: "b/2"}}, "b": b},
-		"have no cluster yet": {"a": a},
-		"a does not see":      {"a": {Member: a.Member}, "b": b},
-		"a is about to":       {"a": a, "b": b},
+	type entries = map[string][]Seed
+	for _, tt := range []struct {
+		want    string
+		expect  int
+		entries entries
+	}{
+		{"no answer from a", 0, entries{"a": {{}}, "b": {b}}},
+		{"list each node once", 0, entries{"a": {b}, "b": {b}}},
+		{"both named b", 0, entries{"a": {{Member: Member{ID: "b/2"}}}, "b": {b}}},
+		{"have no cluster yet", 0, entries{"a": {a}}},
+		{"a does not see", 0, entries{"a": {{Member: a.Member}}, "b": {b}}},
+		{"a is about to", 0, entries{"a": {a}, "b": {b}}},
+		{"all stands for several", 0, entries{"all": {a, b}}},
+		{"2 of the 3 nodes", 3, entries{"all": {a, b}, "b": {b}}},
+		{"no answer from all (at c)", 2, entries{"all": {a, b, {Why: "at c"}}}},
+		{"a is about to", 2, entries{"all": {a, b}, "b": {b}}},
 	} {
-		if _, err := NewFounding("b/1").Decide(seeds); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %q", err, want)
+		if _, err := NewFounding("b/1", tt.expect).Decide(tt.entries); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("got %v, want %q", err, tt.want)
 		}
 	}
 }

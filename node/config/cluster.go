@@ -14,6 +14,9 @@ import (
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
+// maxNodes is placement.MaxMembers.
+const maxNodes = 64
+
 func defaultCluster() Cluster {
 	return Cluster{Join: []string{}, Name: "holdfast", Shards: 16, Timeout: 1250 * time.Millisecond, RebuildAfter: 10 * time.Minute, MoveRate: 32 << 20}
 }
@@ -27,7 +30,7 @@ func (c *Cluster) Seeds() []string {
 
 func (c *Cluster) check(f *faults, data string) {
 	if c.Listen == "" {
-		if len(c.Join) > 0 || c.Advertise != "" {
+		if len(c.Join) > 0 || c.Advertise != "" || c.Expect != 0 {
 			f.add("cluster.listen", "a node of a cluster needs an address of its own: give --cluster HOST:7946")
 		}
 		return
@@ -36,6 +39,11 @@ func (c *Cluster) check(f *faults, data string) {
 	within(f, "cluster.timeout", c.Timeout, 250*time.Millisecond, time.Minute)
 	within(f, "cluster.rebuild_after", c.RebuildAfter, time.Second, maxKeep)
 	within(f, "cluster.move_rate", c.MoveRate, 1<<20, maxBytes)
+	if c.Expect == 1 {
+		f.add("cluster.expect", "a node never forms a cluster alone from a name that may stand for others: leave it out, and give its own address in --join")
+	} else if c.Expect != 0 {
+		within(f, "cluster.expect", c.Expect, 2, maxNodes)
+	}
 	const badName = "%q is not valid: use up to 63 letters, digits, dots, dashes and underscores"
 	if c.Node != "" && !link.ValidName(c.Node) {
 		f.add("cluster.node", badName, c.Node)

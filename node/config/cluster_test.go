@@ -21,8 +21,12 @@ func TestClusterFlags(t *testing.T) {
 		"--cluster 127.0.0.1:65535 --join a:1":                                       "cluster.listen:",
 		"--cluster 127.0.0.1:7946 --join a:1,b":                                      `cluster.join: "b"`,
 		"--cluster 127.0.0.1:7946 --join a:1 --data memory":                          "needs a data directory",
-		"--join a:1":                       "give --cluster",
-		"--cluster 127.0.0.1:1 --node a/b": "cluster.node:",
+		"--cluster 127.0.0.1:7946 --join a:1 --cluster-expect 3":                     "",
+		"--cluster 127.0.0.1:7946 --join a:1 --cluster-expect 1":                     "give its own address",
+		"--cluster 127.0.0.1:7946 --join a:1 --cluster-expect 65":                    "cluster.expect:",
+		"--cluster-expect 3":                                                         "give --cluster",
+		"--join a:1":                                                                 "give --cluster",
+		"--cluster 127.0.0.1:1 --node a/b":                                           "cluster.node:",
 	} {
 		if _, err := Load(flagsOf(t, args), nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", args, err, want)

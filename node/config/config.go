@@ -145,13 +145,18 @@ type Cluster struct {
 	// after it. Empty means a single node without a cluster.
 	Listen string `yaml:"listen" flag:"cluster" usage:"be a node of a cluster: HOST:PORT for gossip; links use the next port" example:"10.0.0.1:7946"`
 
-	// Join lists the HOST:PORT of nodes, one entry for each. A new cluster is formed when all of
-	// them run with the same list, which includes themselves. To join a cluster that exists, one
-	// of them must answer. Names are looked up at each attempt.
+	// Join lists the HOST:PORT of nodes. A new cluster is formed when all of them run with the same
+	// list, which includes themselves. To join a cluster that exists, one of them must answer.
+	// Names are looked up at each attempt, and all their addresses are asked.
 	Join []string `yaml:"join" flag:"join" usage:"HOST:PORT of the cluster's first nodes, separated by commas" example:"[10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]"`
 
+	// Expect is the number of nodes that a new cluster starts with, from 2 to 64. It is needed to
+	// form one from a name in cluster.join that stands for several nodes, and has no effect once
+	// the cluster exists. With 0, each entry of cluster.join must be one node.
+	Expect int `yaml:"expect" usage:"number of nodes that form a new cluster, if one name in --join stands for them" example:"3"`
+
 	// Advertise is the HOST:PORT at which the other nodes reach this one. Empty means cluster.listen.
-	// It is needed if that is every address of the machine.
+	// It is needed if that is every address of the machine. A name that does not resolve yet is waited for.
 	Advertise string `yaml:"advertise" usage:"HOST:PORT at which other nodes reach this one, if it is not that of --cluster" example:"n1.example:7946"`
 
 	// Certs is a directory that `holdfast cluster certs` has made for this node, with ca.pem,

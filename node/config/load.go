@@ -22,6 +22,8 @@ func AddFlags(fs *pflag.FlagSet) {
 			fs.String(s.flag(), v, s.usage)
 		case bool:
 			fs.Bool(s.flag(), v, s.usage)
+		case int:
+			fs.Int(s.flag(), v, s.usage)
 		case []string:
 			fs.StringArray(s.flag(), v, s.usage)
 		case Subscriptions:
