@@ -80,16 +80,22 @@ type appUsage struct {
 	refused      [appLimits]atomic.Uint64
 }
 
+// messages returns what counts against AppLimits.MaxQueuedMessages, and bytes the same for MaxQueuedBytes.
+func (u *appUsage) messages() int64 { return u.queued.Load() + u.waiting.Load() }
+func (u *appUsage) bytes() int64    { return u.queuedBytes.Load() + u.waitingBytes.Load() }
+
 // hold adds to the messages and bytes in queues and mailboxes; both may be negative.
 func (a *App) hold(messages, bytes int) {
 	a.usage.queued.Add(int64(messages))
 	a.usage.queuedBytes.Add(int64(bytes))
+	a.reportQueued()
 }
 
 // await adds to the messages and bytes of waiting publishes; both may be negative.
 func (a *App) await(messages, bytes int) {
 	a.usage.waiting.Add(int64(messages))
 	a.usage.waitingBytes.Add(int64(bytes))
+	a.reportQueued()
 }
 
 // refuse counts a refusal because of limit l.
@@ -106,26 +112,26 @@ func (a *App) keeps(size int) bool {
 
 // hasSpace reports whether the App may store size more bytes.
 func (a *App) hasSpace(size int) bool {
-	l, u := a.limits.Load(), &a.usage
-	return (l.MaxQueuedMessages == 0 || u.queued.Load()+u.waiting.Load() < int64(l.MaxQueuedMessages)) &&
-		(l.MaxQueuedBytes == 0 || u.queuedBytes.Load()+u.waitingBytes.Load()+int64(size) <= int64(l.MaxQueuedBytes))
+	l := a.limits.Load()
+	return (l.MaxQueuedMessages == 0 || a.totalQueued() < int64(l.MaxQueuedMessages)) &&
+		(l.MaxQueuedBytes == 0 || a.totalQueuedBytes()+int64(size) <= int64(l.MaxQueuedBytes))
 }
 
 // excess returns how many messages and bytes the App holds beyond its limits, and those limits.
 func (a *App) excess() (messages, bytes int, most bounds) {
-	l, u := a.limits.Load(), &a.usage
+	l := a.limits.Load()
 	if l.MaxQueuedMessages > 0 {
-		messages = max(int(u.queued.Load()+u.waiting.Load())-l.MaxQueuedMessages, 0)
+		messages = max(int(a.totalQueued())-l.MaxQueuedMessages, 0)
 	}
 	if l.MaxQueuedBytes > 0 {
-		bytes = max(int(u.queuedBytes.Load()+u.waitingBytes.Load())-l.MaxQueuedBytes, 0)
+		bytes = max(int(a.totalQueuedBytes())-l.MaxQueuedBytes, 0)
 	}
 	return messages, bytes, bounds{l.MaxQueuedMessages, l.MaxQueuedBytes}
 }
 
 // canSubscribe reports whether the App allows another subscription.
 func (a *App) canSubscribe() bool {
-	if most := a.limits.Load().MaxSubscriptions; most > 0 && a.index.Len() >= most {
+	if most := a.limits.Load().MaxSubscriptions; most > 0 && a.totalSubscriptions() >= most {
 		a.refuse(LimitSubscriptions)
 		return false
 	}
@@ -136,16 +142,22 @@ func (a *App) canSubscribe() bool {
 // must be called when the client fails to connect or leaves. A client that takes over its own
 // connection is always admitted.
 func (a *App) admit(clientID string) bool {
-	most := int64(a.limits.Load().MaxConnections)
-	if n := a.usage.admitted.Add(1); most == 0 || n <= most || a.Connected(clientID) {
-		return true
+	switch {
+	case a.takeConnection(int64(a.limits.Load().MaxConnections)):
+	case a.Connected(clientID):
+		a.usage.admitted.Add(1)
+	default:
+		a.refuse(LimitConnections)
+		return false
 	}
-	a.usage.admitted.Add(-1)
-	a.refuse(LimitConnections)
-	return false
+	a.reportConnections()
+	return true
 }
 
-func (a *App) dismiss() { a.usage.admitted.Add(-1) }
+func (a *App) dismiss() {
+	a.usage.admitted.Add(-1)
+	a.reportConnections()
+}
 
 // dismissing wraps done to dismiss a client that fails to connect. A client with an epoch did
 // connect, and is dismissed elsewhere.

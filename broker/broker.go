@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/broker/missed"
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // DefaultApp is the App of Sessions that name no other.
@@ -33,6 +34,7 @@ type Broker struct {
 	refuser   Refuser       // the Store, if it implements Refuser; else nil
 	recaller  Recaller      // the Tracker, if it implements Recaller; else nil
 	census    census
+	part      *usage.Part              // of the cluster's usage; nil outside a cluster
 	hooks     *hooks                   // nil if there are none
 	taps      atomic.Pointer[[]tapped] // nil if there are none
 	tracers   atomic.Pointer[tracers]  // nil if nobody is traced; changed under mu
@@ -61,6 +63,7 @@ func New(cfg Config) *Broker {
 	b := &Broker{cfg: cfg.withDefaults(), store: cfg.Store, apps: make(map[string]*App), appLimits: cfg.AppLimits}
 	b.refuser, _ = b.store.(Refuser)
 	b.recaller, _ = b.cfg.Tracker.(Recaller)
+	b.joinTotals()
 	b.hooks = newHooks(b, b.cfg.Hooks)
 	b.deadlines = newDeadlines(b.cfg.Clock, b.onDeadline)
 	b.resumer = newResumer(b.goOn)
@@ -82,6 +85,7 @@ func (b *Broker) Close() {
 	b.saveAll()
 	b.resumer.stop()
 	b.hooks.stop()
+	b.part.Clear()
 }
 
 // savePace is the number of records saved at a time. The Store's queue is bounded.
@@ -216,7 +220,7 @@ type App struct {
 	retained *topic.Retained[*retained]
 	retainMu sync.Mutex // makes RAM and Store change in the same order
 
-	systemRetained int                     // retained messages below $SYS; guarded by retainMu
+	systemRetained atomic.Int64            // retained messages below $SYS; changed under retainMu
 	retaining      atomic.Int64            // calls that store or remove a retained message and have no result yet
 	retainFailures map[*retained]*retained // what each message replaced that was itself replaced before the Store failed to keep it; guarded by retainMu
 	retainFailed   bool                    // the Store has failed once, and may hold what RAM does not; guarded by retainMu
@@ -224,6 +228,7 @@ type App struct {
 	number         int                       // in the order in which Apps were first used
 	limits         atomic.Pointer[AppLimits] // replaced as a whole
 	usage          appUsage
+	totals         *appTotals // nil outside a cluster
 	waitBudgets    waitBudgets
 	subscribed     atomic.Uint32 // new subscriptions so far; it wraps
 	counters       []*Counters   // of all Scratches; append-only, guarded by the Broker's mu
@@ -253,6 +258,7 @@ func (b *Broker) App(name string) *App {
 			broadcastTopic: "broadcast/" + name,
 		}
 		a.limits.Store(b.limitsLocked(name))
+		a.totals = a.newTotals()
 		a.logEnd.Store(b.store.LogEnd(name))
 		for i := range a.shards {
 			a.shards[i].m = make(map[string]*Session)

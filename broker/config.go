@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/broker/inflight"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // Config holds the settings of a Broker. Zero fields take the default.
@@ -86,6 +87,9 @@ type Config struct {
 	// Router connects the Broker with the other shards of a cluster. The Store must then be a ValueStore.
 	// nil means that the Broker stands alone.
 	Router Router
+	// Usage is set by a node of a cluster. AppLimits and MaxRetained then hold for all its shards together, and
+	// FlashSessions and FlashBytes for those of the node. Other programs leave it nil.
+	Usage *usage.Table
 
 	// Hooks see and change what happens in the broker. They are called in this order. Without hooks
 	// there is no cost.

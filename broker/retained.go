@@ -93,6 +93,7 @@ func (p *publishing) retain() Result {
 	if isSystem(m.TopicName) {
 		return a.retainSystemLocked(m)
 	}
+	defer a.reportRetained()
 	c := &retaining{app: a}
 	if a.retaining.Load() == 0 {
 		clear(a.retainFailures)
@@ -104,7 +105,7 @@ func (p *publishing) retain() Result {
 		return a.removeRetainedLocked(c, m.TopicName)
 	}
 	old, replaces := a.retained.Get(m.TopicName)
-	if !replaces && a.retained.Len()-a.systemRetained >= a.limits.Load().MaxRetained {
+	if !replaces && a.totalRetained() >= a.limits.Load().MaxRetained {
 		a.refuse(LimitRetained)
 		if c.op != nil {
 			c.op.finish(QuotaExceeded)
@@ -170,11 +171,7 @@ const (
 )
 
 // retainedLen returns the number of retained messages, not counting those below $SYS.
-func (a *App) retainedLen() int {
-	a.retainMu.Lock()
-	defer a.retainMu.Unlock()
-	return a.retained.Len() - a.systemRetained
-}
+func (a *App) retainedLen() int { return max(a.retained.Len()-int(a.systemRetained.Load()), 0) }
 
 // isSystem reports whether name is below $SYS, and so concerns only this process. Retained messages
 // there count towards no bound of the App, and are not stored.
@@ -185,17 +182,17 @@ func isSystem(name string) bool { return strings.HasPrefix(name, "$SYS/") }
 func (a *App) retainSystemLocked(m *Message) Result {
 	if len(m.Payload) == 0 {
 		if _, existed := a.retained.Delete(m.TopicName); existed {
-			a.systemRetained--
+			a.systemRetained.Add(-1)
 		}
 		return Accepted
 	}
 	_, replaces := a.retained.Get(m.TopicName)
-	if !replaces && a.systemRetained >= maxSystemRetained || len(m.Payload)+len(m.Properties) > maxSystemBytes {
+	if !replaces && a.systemRetained.Load() >= maxSystemRetained || len(m.Payload)+len(m.Properties) > maxSystemBytes {
 		a.refuse(LimitRetained)
 		return QuotaExceeded
 	}
 	if !replaces {
-		a.systemRetained++
+		a.systemRetained.Add(1)
 	}
 	name, r := a.newRetained(m.Keep())
 	a.retained.Set(name, r)
@@ -309,5 +306,6 @@ func (a *App) sweepRetained() (next time.Duration) {
 			a.retained.DeleteIf(name, func(r *retained) bool { return r.expired(a) })
 		}
 	}
+	a.reportRetained()
 	return next
 }

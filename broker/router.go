@@ -42,6 +42,7 @@ func (b *Broker) IsHome(clientID string) bool {
 func (a *App) addToIndex(filter string, m groupMember) {
 	if existed, r := a.index.Subscribe(filter, m), a.broker.cfg.Router; !existed && r != nil {
 		r.Subscribed(a.name, filter, 1)
+		a.reportSubscription(filter, 1)
 	}
 }
 
@@ -49,6 +50,7 @@ func (a *App) addToIndex(filter string, m groupMember) {
 func (a *App) removeFromIndex(filter string, s *Session) {
 	if existed, r := a.index.Unsubscribe(filter, s), a.broker.cfg.Router; existed && r != nil {
 		r.Subscribed(a.name, filter, -1)
+		a.reportSubscription(filter, -1)
 	}
 }
 

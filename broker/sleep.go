@@ -4,17 +4,24 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // flash counts the Sessions that have just lost their connection. They stay in RAM, within bounds,
 // so that a client that soon returns needs nothing from the Store.
 type flash struct {
-	count, bytes atomic.Int64
+	count, bytes         atomic.Int64
+	nodeCount, nodeBytes *usage.Count // of all shards of the node; nil outside a cluster
 }
 
 // fits reports whether there is space for a Session of that many bytes.
 func (f *flash) fits(cfg *Config, bytes int) bool {
-	return f.count.Load() < int64(cfg.FlashSessions) && f.bytes.Load()+int64(bytes) <= int64(cfg.FlashBytes)
+	count, used := f.count.Load(), f.bytes.Load()
+	if f.nodeCount != nil {
+		count, used = f.nodeCount.Own(), f.nodeBytes.Own()
+	}
+	return count < int64(cfg.FlashSessions) && used+int64(bytes) <= int64(cfg.FlashBytes)
 }
 
 // take counts a Session of that many bytes, even if there is no space: sometimes a Session has to

@@ -46,6 +46,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/center/push"
 	"github.com/holdfast-mqtt/holdfast/center/rpc"
 	"github.com/holdfast-mqtt/holdfast/center/webhook"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 	"github.com/holdfast-mqtt/holdfast/web"
 )
 
@@ -87,6 +88,9 @@ type Config struct {
 	// KeyRate is how many requests a second the owner of a key may make, and KeyRequests how many at a
 	// time. 0 means no limit.
 	KeyRate, KeyRequests int
+	// Usage is set by a node of a cluster. KeyRate and KeyRequests then hold for all nodes together. Other programs
+	// leave it nil.
+	Usage *usage.Table
 	// LogControl changes the log level. If it is nil, there is no /v1/log-level.
 	LogControl LogControl
 }
@@ -140,7 +144,7 @@ func New(c Config) *Server {
 func withoutRoutes(c Config) *Server {
 	s := &Server{
 		log: c.Log, anonymous: c.Anonymous, needKeys: c.NeedKeys, door: newGuard(c.Hosts),
-		limits:  newKeyLimits(c.KeyRate, c.KeyRequests),
+		limits:  newKeyLimits(c.KeyRate, c.KeyRequests, c.Usage),
 		listing: make(chan struct{}, 1), large: make(chan struct{}, largeBodies), pulling: make(chan struct{}, maxFetches), calling: make(chan struct{}, maxFetches),
 	}
 	s.stores.draining, s.stores.drain = context.WithCancel(context.Background())

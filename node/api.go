@@ -50,8 +50,8 @@ func startAPI(c *Config) (*api, error) {
 	}
 	a.server = center.New(center.Config{
 		Metrics: a.metrics, Log: c.Log, Hosts: c.Settings.APIHosts,
-		Anonymous: c.Settings.AllowAnonymous, NeedKeys: true, LogControl: c.LogControl,
-		KeyRate: c.Settings.Push.KeyRate, KeyRequests: c.Settings.Push.KeyRequests,
+		Anonymous: c.Settings.AllowAnonymous, NeedKeys: true, LogControl: logControl(c),
+		KeyRate: c.Settings.Push.KeyRate, KeyRequests: c.Settings.Push.KeyRequests, Usage: c.usage,
 	})
 	a.address, a.failed = ln.Addr(), make(chan error, 1)
 	go func() { // shutdown waits for this goroutine

@@ -73,6 +73,7 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 	n.beside.Go(func() { n.load.run(ctx) })
 	n.beside.Go(func() { n.refusals.Run(ctx) })
 	n.beside.Go(func() { n.resetKeys(ctx) })
+	n.beside.Go(func() { n.exchangeUsage(ctx) })
 	return n, nil
 }
 
@@ -80,15 +81,14 @@ func assemble(cfg Config, listeners []opened, metrics prometheus.Registerer) (*N
 func (n *Node) prepare() (err error) {
 	c := n.cfg.Settings
 	settings, err := brokerConfig(c)
-	rates, err2 := limits.NewThrottle(ratesConfig(c))
+	throttle := ratesConfig(c)
+	throttle.Usage = n.cfg.usage
+	rates, err2 := limits.NewThrottle(throttle)
 	bans, err3 := openBans(&c.Auth)
 	if err := errors.Join(err, err2, err3); err != nil {
 		return err
 	}
-	if n.member != nil {
-		settings.AppLimits = appLimits(c, n.shards())
-	}
-	settings.Throttle, settings.Logger, settings.Refusals = rates, n.cfg.Log, n.refusals
+	settings.Throttle, settings.Logger, settings.Refusals, settings.Usage = rates, n.cfg.Log, n.refusals, n.cfg.usage
 	if bans != nil {
 		settings.Hooks = append(settings.Hooks, bans)
 	}
@@ -108,6 +108,7 @@ func (n *Node) prepare() (err error) {
 		MaxKeepAlive:      s.MaxKeepAlive,
 		SysInterval:       orNone(s.SysInterval),
 		Version:           n.cfg.Version,
+		Usage:             n.cfg.usage,
 
 		DisconnectForbidden: c.Auth.ForbiddenPublish == config.Disconnect,
 	}
@@ -148,7 +149,7 @@ func (n *Node) register(metrics prometheus.Registerer) error {
 		Sources: []metric.Source{&n.homes, n.admission, n.guard, n.bridges},
 	}
 	if n.member != nil {
-		shown.Sources = append(shown.Sources, n.member)
+		shown.Sources = append(shown.Sources, n.member, n.cfg.usage)
 	}
 	shown.Store = n.storeTools()
 	if n.load != nil {
@@ -181,7 +182,7 @@ func brokerConfig(c *config.Config) (broker.Config, error) {
 	subscriptions, err := s.AutoSubscriptions()
 	standard := &config.Default().Broker
 	return broker.Config{
-		AppLimits:           appLimits(c, 1),
+		AppLimits:           appLimits(c),
 		MaxInflight:         s.MaxInflight,
 		MaxQueuedMessages:   unlessDefault(s.MaxQueuedMessages, standard.MaxQueuedMessages),
 		MaxQueuedBytes:      int(unlessDefault(s.MaxQueuedBytes, standard.MaxQueuedBytes)),
@@ -218,7 +219,7 @@ func (n *Node) set(c *config.Config) error {
 	if err := n.rates.Set(ratesConfig(c)); err != nil {
 		return fmt.Errorf("limits: %w", err) // cannot happen with a valid configuration
 	}
-	n.homes.setLimits(appLimits(c, n.shards()))
+	n.homes.setLimits(appLimits(c))
 	return nil
 }
 

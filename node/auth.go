@@ -47,7 +47,7 @@ func newGuard(cfg *Config, mc *mqtt.Config) (*guard, error) {
 	}
 	mc.Enhanced = slices.Clone(cfg.Enhanced)
 	exempt, err := a.Exempt()
-	failures := auth.NewFailures(auth.FailuresConfig{Exempt: exempt})
+	failures := auth.NewFailures(auth.FailuresConfig{Exempt: exempt, Usage: cfg.usage})
 	err = errors.Join(err, g.passwords(a), g.certificates(a), g.tokens(a), g.service(a), g.scram(c, failures, mc), g.rules(c, mc))
 	if cfg.Authorizer != nil {
 		mc.Authorizer = cfg.Authorizer

@@ -57,6 +57,7 @@ func (n *Node) serveCluster() (err error) {
 
 // serveShard is the node's shard.ServeFunc.
 func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
+	defer n.countShard(t)()
 	port := n.member.router.Open(t)
 	closePort := func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastMessages)

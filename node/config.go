@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/center"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 	"github.com/holdfast-mqtt/holdfast/node/config"
 )
 
@@ -62,6 +63,8 @@ type Config struct {
 	// garbage is collected, unless GOMAXPROCS and GOGC are set. Use it only if the process does
 	// nothing else and has only one Node. false leaves the runtime alone.
 	OwnsProcess bool
+
+	usage *usage.Table // shared by all parts of a node in a cluster; nil for a single node
 }
 
 // given replaces the name of a file in checked settings if the program has given its content as a
@@ -84,7 +87,7 @@ func (c *Config) checkable(s *config.Config) *config.Config {
 	return &filled
 }
 
-// withDefaults returns a copy of c with Settings, Log and Version set.
+// withDefaults returns a copy of c with Settings, Log and Version set, and in a cluster with its usage.
 func (c Config) withDefaults() Config {
 	if c.Settings == nil {
 		c.Settings = config.Default()
@@ -94,6 +97,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Version == "" {
 		c.Version = "unknown"
+	}
+	if c.Settings.Cluster.Listen != "" {
+		c.usage = usage.New()
 	}
 	if c.Store != nil {
 		s := *c.Settings

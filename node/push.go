@@ -37,7 +37,7 @@ func newPush(settings *broker.Config, c *config.Config, shard int, log *slog.Log
 	pc.Store, pc.Log = store, log
 	if settings.Router != nil {
 		pc.Shard, pc.Shards = shard, c.Cluster.Shards
-		pc.MaxReceipts = (pc.MaxReceipts + pc.Shards - 1) / pc.Shards
+		pc.Usage = settings.Usage
 	}
 	p := push.New(pc)
 	settings.Tracker = p

@@ -24,14 +24,13 @@ func ratesOf(c *config.Config, app string) limits.AppRates {
 	}
 }
 
-// appLimits returns a function that gives an App's limits by its name. Each shard gets an equal part, rounded up.
-func appLimits(c *config.Config, shards int) func(app string) broker.AppLimits {
-	part := func(all int) int { return all/shards + min(all%shards, 1) }
+// appLimits returns a function that gives an App's limits by its name.
+func appLimits(c *config.Config) func(app string) broker.AppLimits {
 	return func(app string) broker.AppLimits {
 		l := c.LimitsOf(app)
 		return broker.AppLimits{
-			MaxConnections: part(l.MaxConnections), MaxSubscriptions: part(l.MaxSubscriptions), MaxRetained: part(l.MaxRetained),
-			MaxQueuedMessages: part(l.MaxQueuedMessages), MaxQueuedBytes: part(int(l.MaxQueuedBytes)),
+			MaxConnections: l.MaxConnections, MaxSubscriptions: l.MaxSubscriptions, MaxRetained: l.MaxRetained,
+			MaxQueuedMessages: l.MaxQueuedMessages, MaxQueuedBytes: int(l.MaxQueuedBytes),
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/login"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // Config holds the settings of a Server. Zero fields take the default.
@@ -57,6 +58,9 @@ type Config struct {
 	SysInterval time.Duration
 	// Version is shown in $SYS/broker/version.
 	Version string
+	// Usage is set by a node of a cluster. The topics below $SYS then have the figures of the whole cluster. Other
+	// programs leave it nil.
+	Usage *usage.Table
 }
 
 func (c Config) withDefaults() Config {

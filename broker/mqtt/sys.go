@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // maxSysApps is how many Apps have topics below $SYS. The Apps used first get them.
@@ -20,6 +21,8 @@ type sysTopics struct {
 	// static
 	srv   *Server
 	began time.Time
+	step  time.Duration // between two ticks
+	part  *usage.Part   // nil outside a cluster
 
 	// guarded by mu, which is held during an update
 	mu      sync.Mutex
@@ -27,6 +30,8 @@ type sysTopics struct {
 	timer   broker.Timer
 	last    map[sysTopic]string // the last value published
 	ended   bool
+	ticks   int
+	apps    []string // in a cluster, those that have topics
 }
 
 // sysTopic is a topic of one App, without "$SYS/broker/".
@@ -37,8 +42,11 @@ func beginSysTopics(srv *Server) *sysTopics {
 	s := &sysTopics{srv: srv, scratch: srv.broker.NewScratch(nil), began: clock.Now(), last: make(map[sysTopic]string)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.step = srv.cfg.SysInterval; srv.cfg.Usage != nil {
+		s.step, s.part = s.step/sysSamples, srv.cfg.Usage.NewPart()
+	}
 	s.update()
-	s.timer = clock.AfterFunc(srv.cfg.SysInterval, s.tick)
+	s.timer = clock.AfterFunc(s.step, s.tick)
 	return s
 }
 
@@ -47,35 +55,55 @@ func (s *sysTopics) tick() {
 	defer s.mu.Unlock()
 	if !s.ended {
 		s.update()
-		s.timer.Reset(s.srv.cfg.SysInterval)
+		s.timer.Reset(s.step)
 	}
 }
 
 func (s *sysTopics) update() {
-	apps := s.srv.broker.AppStats()
-	uptime := strconv.FormatInt(int64(s.srv.broker.Clock().Now().Sub(s.began)/time.Second), 10) + " seconds"
-	for i := range apps[:min(len(apps), maxSysApps)] {
-		s.publish(apps[i].Name, "version", "holdfast "+s.srv.cfg.Version)
-		s.publish(apps[i].Name, "uptime", uptime)
-		for _, f := range sysFigures {
-			s.publish(apps[i].Name, f.name, strconv.FormatInt(f.value(&apps[i].Stats), 10))
+	if s.part != nil {
+		if s.sample(false); s.ticks%sysSamples == 0 {
+			s.updateTotals()
 		}
+		s.ticks++
+		return
+	}
+	apps := s.srv.broker.AppStats()
+	uptime := s.srv.broker.Clock().Now().Sub(s.began)
+	for i := range apps[:min(len(apps), maxSysApps)] {
+		s.publishApp(apps[i].Name, uptime, func(f *sysFigure) int64 { return f.value(&apps[i].Stats) })
 	}
 	var mem runtime.MemStats
 	runtime.ReadMemStats(&mem)
-	s.publish(broker.DefaultApp, "heap/current", strconv.FormatUint(mem.HeapAlloc, 10))
+	s.publishHeap(int64(mem.HeapAlloc))
 }
 
-// sysFigures are the topics below $SYS/broker with a number about the client's App.
-var sysFigures = []struct {
+func (s *sysTopics) publishApp(app string, uptime time.Duration, value func(*sysFigure) int64) {
+	s.publish(app, "version", "holdfast "+s.srv.cfg.Version)
+	s.publish(app, "uptime", strconv.FormatInt(int64(uptime/time.Second), 10)+" seconds")
+	for i := range sysFigures {
+		s.publish(app, sysFigures[i].name, strconv.FormatInt(value(&sysFigures[i]), 10))
+	}
+}
+
+func (s *sysTopics) publishHeap(bytes int64) {
+	s.publish(broker.DefaultApp, "heap/current", strconv.FormatInt(bytes, 10))
+}
+
+// sysFigure is a topic below $SYS/broker with a number about the client's App.
+type sysFigure struct {
 	name, help string
 	value      func(*broker.Stats) int64
-}{
+}
+
+// sysGroups is the one figure that is not the sum over the shards of a cluster.
+const sysGroups = "shared_subscriptions/count"
+
+var sysFigures = []sysFigure{
 	{"clients/connected", "clients that are connected", func(st *broker.Stats) int64 { return st.Connected }},
 	{"clients/disconnected", "Sessions whose client is away", func(st *broker.Stats) int64 { return st.Sessions + st.StoredSessions - st.Connected }},
 	{"clients/total", "Sessions", func(st *broker.Stats) int64 { return st.Sessions + st.StoredSessions }},
 	{"subscriptions/count", "subscriptions", func(st *broker.Stats) int64 { return st.Subscriptions }},
-	{"shared_subscriptions/count", "groups of Shared Subscriptions", func(st *broker.Stats) int64 { return st.SharedGroups }},
+	{sysGroups, "groups of Shared Subscriptions", func(st *broker.Stats) int64 { return st.SharedGroups }},
 	{"retained messages/count", "retained messages", func(st *broker.Stats) int64 { return st.Retained }},
 	{"store/messages/count", "messages in queues and mailboxes", func(st *broker.Stats) int64 { return st.Queued + st.StoredQueued }},
 	{"store/messages/bytes", "bytes of these messages", func(st *broker.Stats) int64 { return st.QueuedBytes + st.StoredBytes }},
@@ -115,4 +143,7 @@ func (s *sysTopics) end() {
 	defer s.mu.Unlock()
 	s.ended = true
 	s.timer.Stop()
+	if s.part != nil {
+		s.sample(true)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/oklog/ulid/v2"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // Config configures a Service.
@@ -32,6 +33,8 @@ type Config struct {
 	Now func() time.Time
 	// Shard is which of a cluster's Shards the Service belongs to: see [Gateway]. Both are 0 for a single node.
 	Shard, Shards int
+	// Usage makes MaxReceipts hold for all shards together. It is nil for a single node.
+	Usage *usage.Table
 }
 
 func (c Config) withDefaults() Config {

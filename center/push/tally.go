@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // periodLength is how many characters of an ID name its period. An ID begins with its time, and the
@@ -29,6 +30,7 @@ func periodOf(id string) string { return id[:min(len(id), periodLength)] }
 type tally struct {
 	mu   sync.Mutex
 	apps map[string]map[string]*share
+	part *usage.Part // of the cluster's usage; nil for a single node. Only runTrim uses it
 }
 
 // share is what the tally knows of the receipts of one App and period. It is stored as JSON.
@@ -74,35 +76,45 @@ type portion struct {
 	values int
 }
 
-// over returns the shares of each App that has more than most values, the oldest first. It forgets what
-// has expired at now.
-func (t *tally) over(most int, now int64) map[string][]portion {
+// portions returns the portions of each App, the oldest first. It forgets what has expired at now.
+func (t *tally) portions(now int64) map[string][]portion {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	large := make(map[string][]portion)
+	all := make(map[string][]portion)
 	for app, periods := range t.apps {
-		sum := 0
 		for period, of := range periods {
 			if of.Expires <= now {
 				delete(periods, period) // the Store forgets it by itself
-				continue
+			} else if of.Values > 0 {
+				all[app] = append(all[app], portion{period, of.Values})
 			}
-			sum += of.Values
 		}
 		if len(periods) == 0 {
 			delete(t.apps, app)
 		}
-		if sum <= most {
-			continue
-		}
-		list := make([]portion, 0, len(periods))
-		for period, of := range periods {
-			list = append(list, portion{period, of.Values})
-		}
-		slices.SortFunc(list, func(a, b portion) int { return cmp.Compare(a.period, b.period) })
-		large[app] = list
+		sortPortions(all[app])
 	}
-	return large
+	return all
+}
+
+func sortPortions(list []portion) {
+	slices.SortFunc(list, func(a, b portion) int { return cmp.Compare(a.period, b.period) })
+}
+
+func sumOf(list []portion) (values int) {
+	for _, of := range list {
+		values += of.values
+	}
+	return values
+}
+
+// excessOf returns how many values an App loses if it has that many, and may have most. A tenth of the room is left
+// free, so that trimming need not begin again at once.
+func excessOf(values, most int) int {
+	if values <= most {
+		return 0
+	}
+	return values - most + most/10
 }
 
 // saveTally stores the shares that have changed. It does not block.
@@ -150,6 +162,11 @@ func (s *Service) runTrim() {
 	if f := s.loadTally(); f != nil {
 		s.cfg.Log.Error("receipts_not_trimmed", "error", f)
 	}
+	if s.cfg.Usage != nil {
+		s.tally.part = s.cfg.Usage.NewPart()
+		defer s.tally.part.Clear()
+	}
+	s.reportTally()
 	warned := make(map[string]bool)
 	tick := time.NewTicker(trimEvery)
 	defer tick.Stop()
@@ -166,25 +183,22 @@ func (s *Service) runTrim() {
 	}
 }
 
-// trim removes receipts of Apps that have too many. It leaves a tenth of the room free, so that it need
-// not begin again at once. It blocks.
+// trim removes receipts of Apps that have too many. It blocks.
 func (s *Service) trim(warned map[string]bool) {
-	most := s.cfg.MaxReceipts * valuesEach
-	for app, shares := range s.tally.over(most, s.cfg.Now().UnixMilli()) {
-		if !warned[app] {
+	defer s.reportTally()
+	most, excessHere := s.cfg.MaxReceipts*valuesEach, s.excessInCluster()
+	for app, shares := range s.tally.portions(s.cfg.Now().UnixMilli()) {
+		excess := excessHere[app]
+		if s.tally.part == nil {
+			excess = excessOf(sumOf(shares), most)
+		}
+		if excess > 0 && !warned[app] {
 			warned[app] = true
 			s.cfg.Log.Warn("receipts_full", "app", app)
-		}
-		excess := most/10 - most
-		for _, of := range shares {
-			excess += of.values
 		}
 		for _, of := range shares {
 			if excess <= 0 || s.isClosed() {
 				break
-			}
-			if of.values == 0 {
-				continue
 			}
 			n, all, f := s.forget(app, of.period, excess)
 			if f != nil {

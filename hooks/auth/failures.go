@@ -5,12 +5,12 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
-	"hash/maphash"
 	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // FailuresConfig says how often authentication may fail.
@@ -30,6 +30,9 @@ type FailuresConfig struct {
 	MaxAddresses int
 	// Exempt lists networks without limits, such as a gateway with many devices behind it.
 	Exempt []netip.Prefix
+	// Usage is set by a node of a cluster. Failures on the other nodes then count, too. Nothing about the
+	// credentials is sent to them. Other programs leave it nil.
+	Usage *usage.Table
 }
 
 // Some credentials are remembered, as keyed hashes. Wrong ones are remembered so that a device with
@@ -57,8 +60,7 @@ const cheap = 10
 type Failures struct {
 	cfg   FailuresConfig
 	start time.Time
-	key   [32]byte     // for fingerprints
-	seed  maphash.Seed // for hashes of users
+	key   [32]byte // for fingerprints
 	wrong *cache[[32]byte, struct{}]
 	right *cache[[32]byte, struct{}]
 
@@ -93,7 +95,7 @@ func NewFailures(cfg FailuresConfig) *Failures {
 		cfg.MaxAddresses = 1 << 16
 	}
 	f := &Failures{
-		cfg: cfg, start: time.Now(), seed: maphash.MakeSeed(),
+		cfg: cfg, start: time.Now(),
 		wrong:     newCache[[32]byte, struct{}](rememberedWrong),
 		right:     newCache[[32]byte, struct{}](rememberedRight),
 		users:     newDebts[userAt](cfg.Burst, cfg.Every, cfg.MaxAddresses),
@@ -102,6 +104,8 @@ func NewFailures(cfg FailuresConfig) *Failures {
 		repeated:  newDebts[[32]byte](cfg.AddressBurst, cfg.AddressEvery, cfg.MaxAddresses),
 	}
 	rand.Read(f.key[:])
+	cfg.Usage.OnSpent(usage.WrongPassword, f.failedElsewhere)
+	cfg.Usage.OnSpent(usage.WrongToken, f.failedElsewhere)
 	return f
 }
 
@@ -138,7 +142,8 @@ func (f *Failures) attemptBy(addr netip.Addr, user string) attempt {
 	if !ok {
 		return attempt{}
 	}
-	return attempt{who: userAt{key, maphash.String(f.seed, user) | 1}}
+	hash := sha256.Sum256([]byte(user)) // the same on all nodes
+	return attempt{who: userAt{key, binary.BigEndian.Uint64(hash[:]) | 1}}
 }
 
 // blocks reports whether a must be refused without checking its credentials. It must if its user
@@ -180,15 +185,40 @@ func (f *Failures) failed(a attempt, token bool) {
 	now := time.Since(f.start)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	switch {
-	case !f.isNew(a):
+	if !f.isNew(a) {
 		f.repeated.add(a.print, 1, now)
-	case token:
-		f.addresses.add(a.who.addr, 1./cheap, now)
-	default:
-		f.users.add(a.who, 1, now)
-		f.addresses.add(a.who.addr, 1, now)
+		return
 	}
+	kind := usage.WrongPassword
+	if token {
+		kind = usage.WrongToken
+	}
+	f.countLocked(kind, a.who, 1, now)
+	who := append(binary.BigEndian.AppendUint64(nil, a.who.user), a.who.addr.AsSlice()...)
+	f.cfg.Usage.Spend(usage.Key{Kind: kind, Item: string(who)}, 1, 1)
+}
+
+// failedElsewhere records n failures on another node.
+func (f *Failures) failedElsewhere(k usage.Key, n int64) {
+	const hashSize = 8
+	who := []byte(k.Item)
+	addr, _ := netip.AddrFromSlice(who[min(hashSize, len(who)):])
+	addr, limited := f.network(addr)
+	if !limited {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.countLocked(k.Kind, userAt{addr, binary.BigEndian.Uint64(who)}, float64(min(n, 1<<16)), time.Since(f.start))
+}
+
+func (f *Failures) countLocked(kind usage.Kind, who userAt, n float64, now time.Duration) {
+	if kind == usage.WrongToken {
+		f.addresses.add(who.addr, n/cheap, now)
+		return
+	}
+	f.users.add(who, n, now)
+	f.addresses.add(who.addr, n, now)
 }
 
 // isNew reports whether the credentials were not wrong lately, and remembers them.

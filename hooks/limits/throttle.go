@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/internal/usage"
 )
 
 // AppRates says how fast the clients of an App may publish.
@@ -21,11 +23,16 @@ type AppRates struct {
 type ThrottleConfig struct {
 	Default AppRates
 	Apps    map[string]AppRates // Apps with their own rates, by name
+	// Usage is set by a node of a cluster. The rates of Apps then hold for all nodes together. Only NewThrottle
+	// reads it. Other programs leave it nil.
+	Usage *usage.Table
 }
 
 // Throttle is a broker.Throttle whose rates can be changed. It is safe for concurrent use.
 type Throttle struct {
 	rates atomic.Pointer[rateSet]
+	usage *usage.Table // static; nil outside a cluster
+	start time.Time    // static; in a cluster, the time of shared Meters begins here
 
 	mu    sync.Mutex
 	meter map[string]*sharedMeter // by App, for those in which a client has had a rate; guarded by mu
@@ -50,8 +57,13 @@ var _ broker.Throttle = (*Throttle)(nil)
 
 // NewThrottle returns a Throttle. Errors are as for NewRate.
 func NewThrottle(cfg ThrottleConfig) (*Throttle, error) {
-	t := &Throttle{meter: make(map[string]*sharedMeter)}
-	return t, t.Set(cfg)
+	t := &Throttle{meter: make(map[string]*sharedMeter), usage: cfg.Usage, start: time.Now()}
+	if err := t.Set(cfg); err != nil {
+		return t, err
+	}
+	t.usage.OnSpent(usage.Messages, t.spentElsewhere)
+	t.usage.OnSpent(usage.Bytes, t.spentElsewhere)
+	return t, nil
 }
 
 // Set replaces the rates. For a client with a Pace they apply from its next message on. A client
@@ -131,11 +143,43 @@ func (p *pace) Publish(now time.Duration, bytes int) (wait time.Duration) {
 	}
 	wait = p.client.Take(&p.own, now, 1, bytes)
 	if p.app != nil {
+		if t := p.shared.throttle; t.usage != nil {
+			now = time.Since(t.start)
+			p.app.messages.report(t.usage, usage.Key{Kind: usage.Messages, App: p.shared.app}, 1)
+			p.app.bytes.report(t.usage, usage.Key{Kind: usage.Bytes, App: p.shared.app}, bytes)
+		}
 		wait = max(wait,
 			p.app.messages.takeShared(&p.shared.messages, now, 1),
 			p.app.bytes.takeShared(&p.shared.bytes, now, bytes))
 	}
 	return wait
+}
+
+// report tells the other nodes of a cluster that n were taken.
+func (b bucket) report(to *usage.Table, k usage.Key, n int) {
+	if b.each != 0 {
+		to.Spend(k, int64(n), int64(float64(b.burst)/b.each))
+	}
+}
+
+// maxMeters is the number of Apps from which reports of other nodes add no more.
+const maxMeters = 1 << 16
+
+// spentElsewhere counts what the clients of an App have published on another node.
+func (t *Throttle) spentElsewhere(k usage.Key, n int64) {
+	rate := t.rates.Load().of(k.App).app
+	t.mu.Lock()
+	full := t.meter[k.App] == nil && len(t.meter) >= maxMeters
+	t.mu.Unlock()
+	if rate == nil || full {
+		return
+	}
+	m := t.meterOf(k.App)
+	b, level := rate.messages, &m.messages
+	if k.Kind == usage.Bytes {
+		b, level = rate.bytes, &m.bytes
+	}
+	b.takeShared(level, time.Since(t.start), int(min(n, math.MaxInt)))
 }
 
 // takeShared is take for a bucket that others use at the same time. Their clocks may differ a
