@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/broker/topic"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
@@ -44,6 +45,22 @@ func (s *Service) SetRules(rules []Rule) error {
 	}
 	s.end(ctx, left)
 	return nil
+}
+
+// Posts reports whether one of the rules that run here may post messages with that Topic Name. It does not block.
+func (s *Service) Posts(app, topicName string) bool {
+	for _, own := range *s.senders.Load() {
+		r := own.rule()
+		if r.App != app {
+			continue
+		}
+		for _, filter := range r.Topics {
+			if _, filter, _, _ = topic.ParseShared(filter); topic.Match(filter, topicName) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // follow returns a running sender for r.

@@ -19,6 +19,9 @@ import (
 // maxPage is the size of the messages after which a request takes no more, in bytes.
 const maxPage = 4 << 20
 
+// flushKey never has a value.
+const flushKey = "webhooks:flush"
+
 // owner keeps others away from the Sessions of rules.
 const owner = "webhook"
 
@@ -180,6 +183,13 @@ func (s *sender) fetch(ctx context.Context) ([]pull.Message, error) {
 		return nil, fmt.Errorf("read the mailbox: %w", err)
 	}
 	s.settled = s.after
+	// The broker offers a message before it is stored. If it never is, the next leader gets it again, and gives it
+	// another number. The Store keeps the order, so any write tells when the messages are safe.
+	if s.cfg.Gateway != nil && len(messages) > 0 {
+		if err := s.store.set(ctx, ledgerApp, flushKey, nil, time.Time{}); err != nil {
+			return nil, fmt.Errorf("store the messages: %w", err)
+		}
+	}
 	kept := messages[:0]
 	for _, m := range messages {
 		if m.QoS > 0 || m.Retained { // s.passing has the others
