@@ -142,7 +142,7 @@ func (cs *consignments) send(c *consignment) {
 			Expires: c.Expires, Published: c.Published, Publisher: c.Publisher, ID: c.ID,
 		},
 	}
-	if c.QoS == 2 {
+	if c.QoS == 2 || c.QoS == 1 && f.Will { // a webhook could not recognise a Will that the next leader repeats
 		f.Slot = c.Number << 16 // no mailbox has that number
 	}
 	cs.broker.cfg.Router.Forward(f)

@@ -30,8 +30,9 @@ type Forward struct {
 	Hops   uint8  // how many shards have handed it on within Group
 	Skip   uint64 // a bit for each shard that got it before the publish was refused
 
-	// Slot is not 0 for a QoS 2 message that may be repeated at the next leader of this shard. It stands for the
-	// Session and the Packet Identifier, or the like. The Router must then call Record before it sends anything.
+	// Slot is not 0 for a message that may be repeated at the next leader of this shard, and must not be taken twice.
+	// It stands for the Session and the Packet Identifier, or the like. The Router must then call Record before it
+	// sends anything. QoS 0 has none.
 	Slot uint64
 	// Recorded is what Record got when the message was sent before; nil for a new message.
 	Recorded []uint64
@@ -43,6 +44,7 @@ type Forward struct {
 	id      PacketID
 	print   uint64
 	stored  *consignment // nil unless this shard repeats the message by itself
+	note    *Note        // as in Publish
 }
 
 // recordMark distinguishes the Router's numbers from mailboxes, in whose place a PartialReceipt holds them.
@@ -80,6 +82,10 @@ func (p *publishing) forward() Result {
 		f.op = p.waits()
 	}
 	switch {
+	case p.Note != nil:
+		if m.QoS > 0 { // a hook may have lowered it
+			f.keepNote(p.Note)
+		}
 	case p.box != 0:
 		f.keepOnce(p)
 	case !b.missed.Empty():
@@ -103,14 +109,30 @@ func (p *publishing) forward() Result {
 func (f *Forward) keepOnce(p *publishing) {
 	f.box, f.id, f.print = p.box, p.PacketID, cmp.Or(p.print, p.Message.print())
 	f.Slot = uint64(f.box)<<16 | uint64(f.id)
-	for _, mb := range p.had {
-		if mb&recordMark != 0 {
-			f.Recorded = append(f.Recorded, uint64(mb&^recordMark))
-		}
-	}
-	if f.Recorded != nil {
+	if f.Recorded = recordedIn(p.had); f.Recorded != nil {
 		f.remember(f.Recorded)
 	}
+}
+
+// keepNote is keepOnce for a message of the server.
+func (f *Forward) keepNote(n *Note) { f.note, f.Slot, f.Recorded = n, n.Ticket|1, recordedIn(n.had) }
+
+// recordedIn returns the Router's numbers among the mailboxes of a receipt.
+func recordedIn(had []Mailbox) (numbers []uint64) {
+	for _, mb := range had {
+		if mb&recordMark != 0 {
+			numbers = append(numbers, uint64(mb&^recordMark))
+		}
+	}
+	return numbers
+}
+
+// asMailboxes is the reverse of recordedIn.
+func asMailboxes(numbers []uint64) (given []Mailbox) {
+	for _, n := range numbers {
+		given = append(given, Mailbox(n)|recordMark)
+	}
+	return given
 }
 
 // Record stores some numbers below 2^63 in this shard. They come back as Recorded, in any order, when the
@@ -118,6 +140,11 @@ func (f *Forward) keepOnce(p *publishing) {
 func (f *Forward) Record(numbers []uint64, c Commit) {
 	if f.stored != nil {
 		f.app.broker.consigned.record(f.stored, numbers, f.Recorded != nil, c)
+		return
+	}
+	if n := f.note; n != nil {
+		n.had = asMailboxes(numbers) // so that a refusal keeps them: other shards may have the message
+		n.write(0, n.had, c)
 		return
 	}
 	if f.Group != "" {
@@ -129,10 +156,7 @@ func (f *Forward) Record(numbers []uint64, c Commit) {
 
 // remember keeps the numbers in RAM, in case the publish is refused.
 func (f *Forward) remember(numbers []uint64) PartialReceipt {
-	r := PartialReceipt{Print: f.print}
-	for _, n := range numbers {
-		r.Given = append(r.Given, Mailbox(n)|recordMark)
-	}
+	r := PartialReceipt{Print: f.print, Given: asMailboxes(numbers)}
 	s := f.session
 	s.mu.Lock()
 	defer s.mu.Unlock()

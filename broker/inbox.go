@@ -39,6 +39,9 @@ func (p *publishing) offerMail(it item, clientID string) Result {
 // publisher waited.
 func (a *App) handMail(sc *Scratch, clientID string, it item) {
 	op := it.op
+	if op != nil && it.tracksMail() {
+		defer a.broker.endTracked(a.broker.beginTracked(op), op)
+	}
 	p := publishing{sc: sc, Publish: Publish{App: a, Message: it.msg}, op: op, attended: op != nil}
 	r := p.offerMail(item{msg: it.msg, qos: it.msg.QoS, addressed: true, owed: op == nil}, clientID)
 	if op != nil {

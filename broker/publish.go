@@ -59,7 +59,7 @@ type Publish struct {
 	Bridge   bool // for hooks, as in Publication
 	// Local keeps the message in this shard of a cluster, for a caller that publishes it in each.
 	Local bool
-	// Note keeps a Local message from being taken twice if the caller repeats it at the next leader. It needs a
+	// Note keeps a message of the server from being taken twice if the caller repeats it at the next leader. It needs a
 	// Deferrer. nil if that does not matter.
 	Note *Note
 	// Deferrer creates the Completion. nil if nobody waits for the result.

@@ -1,5 +1,7 @@
 package broker
 
+import "time"
+
 // Tracker hears what becomes of messages that have an ID; see Config.Tracker. It costs nothing for
 // all others.
 type Tracker interface {
@@ -62,6 +64,26 @@ func (s *Session) trackEntry(k *item) {
 		at.Body = k.msg.Body.ID.Load()
 	}
 	s.app.broker.track(Tracked{Event: EventStored, App: s.app.name, ClientID: s.clientID, Message: k.msg, QoS: k.qos, Entry: at})
+}
+
+// tracksMail reports whether the message is addressed to the device, and has an ID.
+func (it *item) tracksMail() bool { return it.addressed && it.msg.ID != "" }
+
+// beginTracked and endTracked enclose the storing of a message after Publish has returned. What the Tracker writes
+// meanwhile is stored with the message, and op waits for it. To wait for the entry is not enough: an
+// acknowledgement cancels that write.
+func (b *Broker) beginTracked(op *publishOp) Tx {
+	op.left.Add(1)
+	return b.store.Begin()
+}
+
+func (b *Broker) endTracked(tx Tx, op *publishOp) {
+	defer b.store.End(tx)
+	if st, ok := b.store.(ValueStore); ok {
+		st.SetValue("", scanPrefix, nil, time.Time{}, op) // the Store keeps the order, so any write will do
+	} else {
+		op.finish(Accepted)
+	}
 }
 
 func (b *Broker) track(e Tracked) {

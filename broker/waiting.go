@@ -64,6 +64,10 @@ func (s *Session) admit(sc *Scratch) bool {
 func (s *Session) acceptWaiting(sc *Scratch, it item) bool {
 	op := it.op
 	it.op = nil
+	if it.tracksMail() {
+		b := s.app.broker
+		defer b.endTracked(b.beginTracked(op), op)
+	}
 	if s.persistent() || it.addressed { // the Store notifies the op, since Publish has returned already
 		rc := op.receipt.Load()
 		if rc == nil {

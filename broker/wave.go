@@ -2,7 +2,10 @@ package broker
 
 import (
 	"errors"
+	"math"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
 )
@@ -53,7 +56,7 @@ func (a *App) NewWave(m *Message, ttl time.Duration, position uint64) (*Wave, er
 }
 
 // askHooks lets interceptors change the message, and reports whether they let it pass. Observers hear
-// of it if it is new.
+// of it if it is new; in a cluster, only those of one shard.
 func (w *Wave) askHooks(isNew bool) (passes bool) {
 	h := w.app.broker.hooks
 	if h == nil {
@@ -63,12 +66,44 @@ func (w *Wave) askHooks(isNew bool) (passes bool) {
 		p := publishing{sc: sc, Publish: Publish{App: w.app, Message: &w.message}}
 		passes = p.intercept(h) == Pass && p.Message.TopicName == w.app.broadcastTopic
 		w.message = *p.Message
-		if passes && isNew {
+		if passes && isNew && w.speaksForAll() {
 			tell(h.published, &Published{ConnectionID: p.from(), Message: p.Message, Matched: true})
 		}
 	})
 	return passes
 }
+
+// speaksForAll reports whether this Wave does what must happen once. In a cluster, each shard has a Wave for the message.
+func (w *Wave) speaksForAll() bool { return w.app.broker.IsHome(w.message.ID) }
+
+// Finish must be called when the position is WaveEnd. In a cluster, it gives the message to Shared Subscriptions, whose
+// members may be in any shard. It does not block, and may be repeated by the next leader. c gets the result.
+func (w *Wave) Finish(c Commit) {
+	a, b, m := w.app, w.app.broker, w.message
+	if b.cfg.Router == nil || !w.speaksForAll() {
+		c.Committed(nil)
+		return
+	}
+	now := b.cfg.Clock.Now()
+	if m.Published = now.UnixMilli(); w.ttl > 0 {
+		m.Expires = now.Add(w.ttl)
+	}
+	n := &Note{Key: "wave." + m.ID, Ticket: xxhash.Sum64String(m.ID), Keep: waveNoteLife, broker: b}
+	b.LoadNote(n, func(err error) {
+		if err != nil {
+			c.Committed(err)
+			return
+		}
+		f := &Forward{App: a.name, Message: &m, Attended: true, Skip: math.MaxUint64, app: a, op: &publishOp{done: waveCommit{c}}}
+		if f.op.left.Store(1); m.QoS > 0 {
+			f.keepNote(n)
+		}
+		b.cfg.Router.Forward(f)
+	})
+}
+
+// waveNoteLife is how long a shard may take to repeat Finish.
+const waveNoteLife = 24 * time.Hour
 
 // Close ends the Wave where it is. Sleepers that have had their turn still get the message.
 func (w *Wave) Close() { w.app.shares.wave.CompareAndSwap(w, nil) }
@@ -210,7 +245,7 @@ func (w *Wave) open(now time.Time, all *publishOp) {
 }
 
 // offer offers the message to the given clients, and returns how many of them still subscribe. Shared
-// Subscriptions have their turn at the end.
+// Subscriptions have their turn at the end; in a cluster, with Finish.
 func (w *Wave) offer(sc *Scratch, due []string, last bool) (n int) {
 	a, m := w.app, w.entry
 	p := publishing{sc: sc, Publish: Publish{App: a, Message: m}}
@@ -229,7 +264,7 @@ func (w *Wave) offer(sc *Scratch, due []string, last bool) (n int) {
 		}
 		s.unlock(sc)
 	}
-	if last && a.index.Groups() > 0 {
+	if last && a.broker.cfg.Router == nil && a.index.Groups() > 0 {
 		to := sc.lendMatches()
 		defer sc.returnMatches(to)
 		a.index.Match(m.TopicName, nil, to)

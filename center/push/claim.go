@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"hash/fnv"
@@ -35,10 +36,26 @@ type claim struct {
 	written written     // gets the result if the key is being stored
 }
 
-// storedClaim is a request that has been carried out.
+// storedClaim is a request that has been carried out, and its answer.
 type storedClaim struct {
-	ID    string `json:"id"`
-	Print uint64 `json:"print"`
+	ID          string    `json:"id"`
+	Print       uint64    `json:"print"`
+	Status      Status    `json:"status,omitempty"` // empty means Stored
+	Subscribers *bool     `json:"subscribers,omitempty"`
+	Refused     []Receipt `json:"refused,omitempty"` // the first maxReceipts
+}
+
+// remember keeps what a repetition is to be told. Whether devices have acknowledged depends on how long a request waits.
+func (c *storedClaim) remember(a *Answer) {
+	if a.Status != Stored && a.Status != Acknowledged {
+		c.Status = a.Status
+	}
+	c.Subscribers, c.Refused = a.Subscribers, a.Refused[:min(len(a.Refused), maxReceipts)]
+}
+
+// answer returns the answer to a repetition.
+func (c *storedClaim) answer() *Answer {
+	return &Answer{ID: c.ID, Status: cmp.Or(c.Status, Stored), Repeated: true, Subscribers: c.Subscribers, Refused: c.Refused}
 }
 
 func claimKey(key string) string { return "i/" + key }
@@ -73,13 +90,14 @@ func (s *Service) isNew(ctx context.Context, sg *sending) bool {
 	}
 	var old storedClaim
 	if text == nil || json.Unmarshal(text, &old) != nil {
-		return true
+		sg.outcome.Fault = sg.overdue
+		return sg.overdue == nil
 	}
 	if old.Print != mine.print {
 		sg.outcome.Fault = conflict()
 		return false
 	}
-	sg.outcome.Answer = &Answer{ID: old.ID, Status: Stored, Repeated: true}
+	sg.outcome.Answer = old.answer()
 	return false
 }
 
@@ -87,28 +105,26 @@ func conflict() *Fault {
 	return fault(Conflict, "idempotency_key", "it was used for a different request within the last 24 hours")
 }
 
-// saveClaim stores the key, unless that was done before. It does not block.
+// saveClaim stores the key with the answer, unless that was done before. It does not block.
 //
 // The key must not be on disk before the message: after a crash in between, a repetition would send
 // nothing, and the message would be lost. So it is stored together with the message's entry in the last
 // mailbox, or with a push for later. At QoS 0, for a topic, and if a mailbox refuses the message, there
 // is no such moment. Then it is stored afterwards, and a crash in between makes a repetition send the
 // message again.
-func (s *Service) saveClaim(c *claim) {
+func (s *Service) saveClaim(c *claim, a *Answer) {
 	if c.settled.Swap(true) {
 		return
 	}
-	text, err := json.Marshal(storedClaim{ID: c.id, Print: c.print})
-	if err != nil {
-		panic(err) // it is a string and a number
-	}
-	s.cfg.Store.SetValue(c.key.app, claimKey(c.key.id), text, s.cfg.Now().Add(repeatable), c.written)
+	stored := storedClaim{ID: c.id, Print: c.print}
+	stored.remember(a)
+	s.cfg.Store.SetValue(c.key.app, claimKey(c.key.id), encode(&stored), s.cfg.Now().Add(repeatable), c.written)
 }
 
 // entered stores the idempotency key of a message that the last of its mailboxes has just got.
 func (s *Service) entered(id string) {
 	if c := s.claims.enter(id); c != nil {
-		s.saveClaim(c)
+		s.saveClaim(c, &Answer{Status: Stored})
 	}
 }
 
@@ -118,7 +134,7 @@ func (s *Service) endClaim(sg *sending) {
 	c, a := sg.claim, sg.outcome.Answer
 	sent := a != nil && !a.Repeated
 	if sent {
-		s.saveClaim(c)
+		s.saveClaim(c, a)
 	}
 	if c.settled.Swap(true) {
 		var err error // then there is no key, and a repetition sends the message again

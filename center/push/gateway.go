@@ -141,6 +141,7 @@ func (g *Gateway) Withdraw(ctx context.Context, app, id string) (*Recalled, erro
 	for _, r := range all {
 		sum.Withdrawn, sum.TooLate, sum.Others = sum.Withdrawn+r.Withdrawn, sum.TooLate+r.TooLate, sum.Others || r.Others
 	}
+	sum.Others = sum.Others && sum.Withdrawn == 0 // a broadcast for later was still in the schedule of its shard
 	return sum, nil
 }
 

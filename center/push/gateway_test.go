@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/center/push"
 	"github.com/holdfast-mqtt/holdfast/cluster/call"
+	"github.com/holdfast-mqtt/holdfast/cluster/route"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 	"github.com/holdfast-mqtt/holdfast/storage/memory"
 )
@@ -35,8 +36,13 @@ func (noNetwork) Close() error                 { return nil }
 type shards struct {
 	*push.Gateway
 	t       *testing.T
+	nodes   [4]*node
+	calls   *call.Exchange
+	disks   [4]*disk
 	devices crowd
 	list    string
+
+	published publishCounter // a hook of all shards
 
 	loses atomic.Bool // the first answer to each part is lost
 	dies  atomic.Bool // the last shard goes down when it gets a part
@@ -45,13 +51,22 @@ type shards struct {
 
 func inShards(t *testing.T, f func(t *testing.T, s *shards)) {
 	synctest.Test(t, func(t *testing.T) {
-		var nodes [4]*node
-		x := call.Open(call.Config{Shards: len(nodes), Network: noNetwork{}, Leader: func(int) shard.Leader { return shard.Leader{} }, Log: slog.New(slog.DiscardHandler)})
+		s := &shards{t: t}
+		nodes, discard := &s.nodes, slog.New(slog.DiscardHandler)
+		x := call.Open(call.Config{Shards: len(nodes), Network: noNetwork{}, Leader: func(int) shard.Leader { return shard.Leader{} }, Log: discard})
 		defer x.Close()
-		s := &shards{Gateway: push.NewGateway(push.Config{}, x), t: t}
+		s.Gateway, s.calls = push.NewGateway(push.Config{}, x), x
+		self := []shard.Node{{Name: "n", Address: "n"}}
+		router := route.New(route.Config{Self: "n", Shards: len(nodes), Network: noNetwork{}, Nodes: func() []shard.Node { return self }, Log: discard})
+		router.Start()
+		defer router.Close()
 		for i := range nodes {
-			nodes[i] = startNode(t, memory.New(), func(c *push.Config) { c.Shard, c.Shards = i, len(nodes) })
+			port := router.Open(shard.Tenure{Shard: i, Term: 1, Holds: func() bool { return true }})
+			s.disks[i] = &disk{Store: memory.New()}
+			nodes[i] = startBroker(t, s.disks[i], broker.Config{Router: port, Hooks: []broker.Hook{&s.published}}, func(c *push.Config) { c.Shard, c.Shards = i, len(nodes) })
 			defer nodes[i].stop()
+			defer port.Close(t.Context())
+			port.Serve(nodes[i].broker)
 			ms, last, lost := make(call.Methods), i == len(nodes)-1, new(atomic.Bool)
 			nodes[i].Offer(ms)
 			send := ms["push.send"]
@@ -65,10 +80,11 @@ func inShards(t *testing.T, f func(t *testing.T, s *shards)) {
 			}
 			x.Host(shard.Tenure{Shard: i, Holds: func() bool { return !lost.Swap(false) && (!last || !s.down.Load()) }}, ms)
 		}
+		time.Sleep(time.Second) // until the shards have each other's routes
 		var ids []string
 		for i := range 40 {
 			ids = append(ids, fmt.Sprint("d", i))
-			s.devices = append(s.devices, nodes[shard.Of(ids[i], len(nodes))].connect(ids[i], false, "broadcast/"+app))
+			s.devices = append(s.devices, s.home(ids[i]).connect(ids[i], false, "broadcast/"+app, "news"))
 			if err := s.Bind(t.Context(), app, "all", ids[i], true); err != nil {
 				t.Fatal(err)
 			}
@@ -79,6 +95,8 @@ func inShards(t *testing.T, f func(t *testing.T, s *shards)) {
 		f(t, s)
 	})
 }
+
+func (s *shards) home(device string) *node { return s.nodes[shard.Of(device, len(s.nodes))] }
 
 func (s *shards) send(fields string) push.Outcome {
 	r, err := push.DecodeRequest([]byte(`{"payload":"x",` + strings.ReplaceAll(fields, "LIST", s.list) + `}`))
@@ -100,6 +118,7 @@ func (s *shards) arrivals(after time.Duration) (n int) {
 var toAllShards = []string{
 	`"to":{"devices":LIST}`, `"to":{"group":"all"},"mode":"pull"`, `"to":{"broadcast":true}`, `"to":{"devices":LIST},"rate":1000`,
 	`"to":{"broadcast":true},"rate":1000`, `"to":{"group":"all"},"not_before":"2000-01-01T00:00:05Z"`,
+	`"to":{"topic":"news"}`, `"to":{"topic":"news"},"qos":0`, `"to":{"broadcast":true},"not_before":"2000-01-01T00:00:05Z"`,
 }
 
 func TestLostAnswersDoubleNothing(t *testing.T) {
@@ -126,6 +145,7 @@ func TestPushDoesNotBeginWithoutAShard(t *testing.T) {
 
 func TestRepetitionCompletesAPush(t *testing.T) {
 	for _, fields := range toAllShards {
+		begun := !strings.Contains(fields, "topic") && (!strings.Contains(fields, "broadcast") || strings.Contains(fields, "rate"))
 		inShards(t, func(t *testing.T, s *shards) {
 			fields += `,"idempotency_key":"k"`
 			s.dies.Store(true)
@@ -137,7 +157,7 @@ func TestRepetitionCompletesAPush(t *testing.T) {
 			var again sync.WaitGroup
 			for range 3 {
 				again.Go(func() {
-					if o := s.send(fields); o.Fault != nil || !o.Answer.Repeated || !strings.Contains(first.Reason, o.Answer.ID) {
+					if o := s.send(fields); o.Fault != nil || begun && (!o.Answer.Repeated || !strings.Contains(first.Reason, o.Answer.ID)) {
 						t.Errorf("%s: got %+v, %v, want the ID in %q", fields, o.Answer, o.Fault, first)
 					}
 				})

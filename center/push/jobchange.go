@@ -236,7 +236,7 @@ func (s *Service) storeJob(sg *sending) {
 	set(sg.app, jobKey(sg.id), encode(&r))
 	set(sg.app, overviewKey(sg.id), encode(&overview{To: r.To, Devices: r.Devices, Job: true, Pull: r.Pull, Part: s.sharded()})) // kept until the job has ended
 	if sg.claim != nil {
-		s.saveClaim(sg.claim)
+		s.saveClaim(sg.claim, &Answer{Status: Scheduled})
 	}
 	set(scheduleApp, queuePrefix(sg.app)+sg.id, []byte{}) // comes last, because the queue looks for the others when it sees it
 }

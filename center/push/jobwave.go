@@ -40,14 +40,29 @@ func (s *Service) openWave(q *jobQueue, j *job) *Fault {
 	return storeFault(err)
 }
 
+// finishWave ends a job when everybody has had their turn. It blocks.
+func (s *Service) finishWave(q *jobQueue, j *job) *Fault {
+	last := &sending{barrier: newBarrier()}
+	if f := s.withBroker(func(*broker.Broker) { j.wave.Finish(last) }); f != nil {
+		return f
+	}
+	if !s.await(last.barrier) {
+		return fault(Closing, "", "the node is shutting down")
+	}
+	if err := last.unsaved.Load(); err != nil && !errors.Is(*err, broker.ErrStoreFull) { // a group without room misses it
+		return storeFault(*err)
+	}
+	s.finish(q, j, JobDone, "")
+	return nil
+}
+
 // stepWave gives the next devices their turn, unless somebody has just paused or cancelled the job. It
 // blocks until that is on disk. The slower the disk, the larger the steps.
 func (s *Service) stepWave(q *jobQueue, j *job, rate int, now time.Time) *Fault {
 	r := &j.record // only this goroutine changes Position and Done
 	position, done := r.Position, r.Done
 	if position == broker.WaveEnd {
-		s.finish(q, j, JobDone, "")
-		return nil
+		return s.finishWave(q, j)
 	}
 	j.spend(0, rate, now)
 	owed := int(now.Sub(j.due) * time.Duration(rate) / time.Second)

@@ -33,6 +33,7 @@ type part struct {
 type parts struct {
 	All  []part
 	Wait time.Duration
+	Full map[string]bool `json:",omitempty"` // as in refusals, from earlier calls for the request
 }
 
 // partOutcome says what has become of a part. With an Answer, Fault is why some devices were refused.
@@ -51,18 +52,38 @@ type sendingPart struct {
 	result  *partOutcome
 	resumed bool      // an earlier attempt has stored something
 	refused []Receipt // by that attempt
+
+	announced written // gets the result of storing the overview, if that must come before the message; else nil
 }
 
 func (p *part) sending(b *barrier, result *partOutcome, waits bool) *sendingPart {
-	sp := &sendingPart{part: p, result: result, sending: sending{push: p.push(), id: p.ID, barrier: b, outcome: &result.Outcome, waits: waits}}
+	sp := &sendingPart{part: p, result: result, sending: sending{push: p.push(), id: p.ID, barrier: b, outcome: &result.Outcome, waits: waits, arrived: true}}
 	sp.to, sp.notBefore, sp.pull, sp.secret, sp.partial = p.To, timeOf(p.Due), p.Secret != "", p.Secret, p.Several
 	if p.Rate > 0 {
 		sp.pace = &pace{rate: p.Rate, window: p.Window, ttl: p.TTL, share: p.Share}
 	}
-	if sp.local && p.QoS > 0 {
-		sp.note = &broker.Note{Key: "push." + p.ID, Ticket: xxhash.Sum64String(p.ID), Keep: repeatable}
+	if !p.Quiet {
+		sp.note = sp.newNote()
 	}
 	return sp
+}
+
+// newNote returns what keeps a push to a topic from being taken twice. It is nil for devices, which have receipts, and
+// for QoS 0.
+func (sg *sending) newNote() *broker.Note {
+	if sg.topic == "" || sg.message.QoS == 0 {
+		return nil
+	}
+	return &broker.Note{Key: "push." + sg.id, Ticket: xxhash.Sum64String(sg.id), Keep: repeatable}
+}
+
+// loadNote finds out how far an earlier attempt has come with a push that has a note. It blocks.
+func (s *Service) loadNote(ctx context.Context, sg *sending) *Fault {
+	loaded := make(written, 1)
+	if f := s.withBroker(func(b *broker.Broker) { b.LoadNote(sg.note, loaded.Committed) }); f != nil {
+		return f
+	}
+	return loaded.wait(ctx)
 }
 
 // sendParts is Send for a shard.
@@ -77,14 +98,14 @@ func (s *Service) sendParts(ctx context.Context, q parts) (r reply[[]partOutcome
 		}
 		keys[i], all[i] = pushKey{p.App, p.ID}, p.sending(b, &r.Value[i], q.Wait > 0)
 	}
-	if r.Fault = s.carryOut(ctx, keys, all, b); r.Fault == nil && q.Wait > 0 {
+	if r.Fault = s.carryOut(ctx, keys, all, b, &refusals{full: q.Full}); r.Fault == nil && q.Wait > 0 {
 		s.awaitParts(ctx, q.Wait-call.AttemptOf(ctx).Elapsed, all)
 	}
 	return r
 }
 
 // carryOut blocks until the parts are on disk.
-func (s *Service) carryOut(ctx context.Context, keys []pushKey, all []*sendingPart, b *barrier) *Fault {
+func (s *Service) carryOut(ctx context.Context, keys []pushKey, all []*sendingPart, b *barrier, refused *refusals) *Fault {
 	leave, f := s.turnstile.enter(ctx, keys)
 	if f != nil {
 		return f
@@ -93,26 +114,39 @@ func (s *Service) carryOut(ctx context.Context, keys []pushKey, all []*sendingPa
 	var open []*sendingPart
 	for _, sp := range all {
 		if f := s.preparePart(ctx, sp); f != nil {
-			sp.result.Fault = f
-		} else if sp.result.Answer == nil {
+			sp.result.Outcome = Outcome{Fault: f}
+		}
+		if sp.result.Answer == nil {
 			open = append(open, sp)
 		}
 	}
 	for _, sp := range open {
-		if sp.shelved != nil {
-			sp.result.Fault = sp.shelved.wait(ctx)
+		for _, w := range [...]written{sp.shelved, sp.announced} {
+			if w != nil && sp.result.Fault == nil {
+				sp.result.Fault = w.wait(ctx)
+			}
 		}
-		if sp.result.Fault == nil {
-			sp.result.Fault = s.withBroker(func(b *broker.Broker) { s.beginPart(b, sp) })
+		if refused.screen(sp.push, sp.outcome); sp.result.Fault == nil {
+			sp.result.Fault = s.withBroker(func(b *broker.Broker) { s.beginPart(b, sp, refused) })
+		} else if sp.announced != nil { // a repetition must send it
+			s.cfg.Store.SetValue(sp.app, overviewKey(sp.id), nil, time.Time{}, nil)
 		}
+	}
+	if len(open) > 0 {
+		s.flushTo(open[0].app, b)
 	}
 	if b.finish(); !s.await(b) {
 		return fault(Closing, "", "the node is shutting down; the message may arrive")
 	}
+	var late refusals
 	for _, sp := range open {
 		if sp.result.Fault == nil {
+			s.takeBack(ctx, &sp.sending, &late)
 			s.concludePart(ctx, sp)
 		}
+	}
+	if slices.ContainsFunc(open, func(sp *sendingPart) bool { return sp.unflushed }) {
+		return s.flush(open[0].app).wait(ctx)
 	}
 	return nil
 }
@@ -130,10 +164,24 @@ func (s *Service) preparePart(ctx context.Context, sp *sendingPart) (f *Fault) {
 			return f
 		}
 	}
+	if sp.result.Answer == nil && sp.isFleeting() {
+		if sp.resumed {
+			sp.result.Answer = &Answer{ID: sp.id, Status: Sent, Subscribers: new(true)}
+			return nil
+		}
+		sp.announced = make(written, 1)
+		s.addOverview(pushKey{sp.app, sp.id}, s.overviewOf(&sp.sending), sp.announced)
+	}
 	if sp.pull && sp.result.Answer == nil {
 		s.shelveBody(&sp.sending)
 	}
 	return nil
+}
+
+// isFleeting reports whether the part publishes to a topic with QoS 0. Nothing says who has such a message, so it is
+// not published again once its overview is stored.
+func (sp *sendingPart) isFleeting() bool {
+	return sp.topic != "" && sp.message.QoS == 0 && !sp.part.Quiet && sp.pace == nil && sp.notBefore.IsZero()
 }
 
 // resume takes out of sp what an earlier attempt has done.
@@ -151,11 +199,7 @@ func (s *Service) resume(ctx context.Context, sp *sendingPart) *Fault {
 		sp.result.Answer = &Answer{ID: sp.id, Status: Scheduled}
 		return nil
 	case sp.note != nil:
-		loaded := make(written, 1)
-		if f := s.withBroker(func(b *broker.Broker) { b.LoadNote(sp.note, loaded.Committed) }); f != nil {
-			return f
-		}
-		return loaded.wait(ctx)
+		return s.loadNote(ctx, &sp.sending)
 	}
 	served := make(map[string]bool)
 	f = s.histories(ctx, sp.app, sp.id, "", func(device string, h *history) bool {
@@ -169,7 +213,7 @@ func (s *Service) resume(ctx context.Context, sp *sendingPart) *Fault {
 }
 
 // beginPart hands the message to the broker, the schedule or the jobs. It does not block.
-func (s *Service) beginPart(b *broker.Broker, sp *sendingPart) {
+func (s *Service) beginPart(b *broker.Broker, sp *sendingPart, refused *refusals) {
 	sg := &sp.sending
 	switch {
 	case sg.pace != nil:
@@ -178,12 +222,12 @@ func (s *Service) beginPart(b *broker.Broker, sp *sendingPart) {
 	case !sg.notBefore.IsZero() && !sp.part.Quiet:
 		s.postpone(sg)
 		return
-	case !sp.resumed && (sg.partial || sg.topic != "" || sg.pull):
+	case !sp.resumed && sp.announced == nil && (sg.partial || sg.topic != "" || sg.pull):
 		sg.barrier.add()
 		s.addOverview(pushKey{sg.app, sg.id}, s.overviewOf(sg), sg.barrier)
 	}
 	if !sp.part.Quiet {
-		s.publish(b, sg)
+		s.publishInOrder(b, sg, refused)
 	}
 }
 
@@ -208,13 +252,6 @@ func (s *Service) concludePart(ctx context.Context, sp *sendingPart) {
 
 func (s *Service) saveOutcome(sg *sending, o *partOutcome) {
 	s.cfg.Store.SetValue(sg.app, outcomeKey(sg.id), encode(o), s.cfg.Now().Add(repeatable), nil)
-}
-
-// flush tells when all earlier writes are on disk. The Store keeps the order, so any write will do.
-func (s *Service) flush(app string) written {
-	done := make(written, 1)
-	s.cfg.Store.SetValue(app, outcomeKey(""), nil, time.Time{}, done)
-	return done
 }
 
 // awaitParts is awaitDevices for parts.

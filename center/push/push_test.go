@@ -34,12 +34,18 @@ func newNode(t *testing.T) *node { return startNode(t, memory.New()) }
 // startNode starts a node with what is on a disk.
 func startNode(t *testing.T, disk broker.ValueStore, change ...func(*push.Config)) *node {
 	t.Helper()
+	return startBroker(t, disk, broker.Config{}, change...)
+}
+
+// startBroker is startNode with further settings for the broker.
+func startBroker(t *testing.T, disk broker.ValueStore, of broker.Config, change ...func(*push.Config)) *node {
+	t.Helper()
 	c := push.Config{Store: disk, Log: slog.New(slog.DiscardHandler), Largest: 64 << 10}
 	for _, f := range change {
 		f(&c)
 	}
 	n := &node{t: t, disk: disk, Service: push.New(c)}
-	of := broker.Config{Store: disk, Tracker: n, MaxQueuedMessages: 100}
+	of.Store, of.Tracker, of.MaxQueuedMessages = disk, n, 100
 	if c.GroupTopics {
 		of.Groups = n
 	}

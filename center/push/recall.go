@@ -93,13 +93,11 @@ func noMessage(id string) *Fault {
 
 // withdraw takes a message back from a device, unless it was sent. h is what is known of it.
 func (s *Service) withdraw(to recipient, h *history, why broker.DropReason) (done bool, f *Fault) {
-	if h.stored == 0 || h.end.End != "" || h.sent != 0 || s.sentAt(to) != 0 {
+	if !s.isUnsent(to, h) {
 		return false, nil
 	}
-	p := &h.place
-	where := broker.Place{Mailbox: broker.Mailbox(p.Mailbox), Seq: p.Seq, Size: p.Size, Mail: true, Body: p.Body}
 	f = s.withBroker(func(b *broker.Broker) {
-		done = b.Withdraw(b.App(to.app), to.device, where, broker.QoS(p.QoS), why)
+		done = b.Withdraw(b.App(to.app), to.device, h.where(), broker.QoS(h.place.QoS), why)
 	})
 	if done {
 		end := Withdrawn
@@ -111,16 +109,28 @@ func (s *Service) withdraw(to recipient, h *history, why broker.DropReason) (don
 	return done, f
 }
 
+// isUnsent reports whether a message waits in a mailbox, and was never sent.
+func (s *Service) isUnsent(to recipient, h *history) bool {
+	return h.stored != 0 && h.end.End == "" && h.sent == 0 && s.sentAt(to) == 0
+}
+
+// where returns the place of the message in its mailbox.
+func (h *history) where() broker.Place {
+	p := &h.place
+	return broker.Place{Mailbox: broker.Mailbox(p.Mailbox), Seq: p.Seq, Size: p.Size, Mail: true, Body: p.Body}
+}
+
 func collapseKey(device, key string) string { return "c/" + device + "\x00" + key }
 
 // collapseOlder makes sg the latest message of its collapse key for the device, and withdraws the one
-// before. If two come at the same time, the one with the larger ID stays.
+// before. If two come at the same time, the one with the larger ID stays. In a cluster, IDs come from the clocks
+// of different nodes, so a push that has just arrived stays whatever its ID.
 func (s *Service) collapseOlder(ctx context.Context, sg *sending, device string) {
 	key := collapseKey(device, sg.collapse)
 	s.collapsing.Lock()
 	text, f := s.load(ctx, sg.app, key)
 	older := string(text)
-	if f == nil && older < sg.id {
+	if f == nil && (older < sg.id || sg.arrived && older != sg.id) {
 		until := s.cfg.Now().Add(s.cfg.Keep)
 		s.cfg.Store.SetValue(sg.app, key, []byte(sg.id), until, nil)
 	} else if f == nil {

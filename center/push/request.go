@@ -66,6 +66,7 @@ type push struct {
 	key       string    // for idempotency
 	notBefore time.Time // zero means now
 	pace      *pace     // nil if it is no job
+	overdue   *Fault    // not_before has passed, so the request is valid only as a repetition; else nil
 
 	// Only in a cluster.
 	secret  string // of the body, the same in all shards
@@ -293,7 +294,9 @@ func (r *Request) checkTimes(p *push, now time.Time) *Fault {
 		case err != nil:
 			return fault(Wrong, "not_before", "%q is not a time with a zone, as in %s", r.NotBefore, now.UTC().Add(time.Hour).Format(time.RFC3339))
 		case at.Before(now.Add(-time.Minute)): // clocks differ a little
-			return fault(Wrong, "not_before", "%s is in the past", r.NotBefore)
+			if p.overdue, from = fault(Wrong, "not_before", "%s is in the past", r.NotBefore), at; p.key == "" {
+				return p.overdue
+			}
 		case at.After(now.Add(maxAhead)):
 			return fault(Wrong, "not_before", "%s is more than 30 days ahead", r.NotBefore)
 		case at.After(now):

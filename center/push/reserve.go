@@ -18,7 +18,7 @@ type reserved struct {
 	Secret string `json:"secret,omitempty"` // of the body, while it is open
 }
 
-// reservation opens, closes or releases a key.
+// reservation opens, closes or releases a key. To release one that it does not hold only looks it up.
 type reservation struct {
 	Key     string
 	Claim   reserved
@@ -73,7 +73,7 @@ func (g *Gateway) openKeys(ctx context.Context, app string, all []*spread) {
 	for _, p := range all {
 		if p.key != "" {
 			n := shard.OfTopic(p.key, g.calls.Shards())
-			keys[n] = append(keys[n], reservation{Key: p.key, Claim: reserved{storedClaim{p.id, p.print}, true, p.secret}})
+			keys[n] = append(keys[n], reservation{p.key, reserved{storedClaim{ID: p.id, Print: p.print}, true, p.secret}, p.overdue != nil})
 			owners[n] = append(owners[n], p)
 		}
 	}
@@ -86,7 +86,9 @@ func (g *Gateway) openKeys(ctx context.Context, app string, all []*spread) {
 			case h.Print != p.print:
 				p.outcome.Fault = conflict()
 			case !h.Open:
-				p.outcome.Answer = &Answer{ID: h.ID, Status: Stored, Repeated: true}
+				p.outcome.Answer = h.answer()
+			case p.overdue != nil && h.ID == p.id:
+				p.outcome.Fault = p.overdue
 			default:
 				p.reserved, p.repeated, p.id, p.secret = true, h.ID != p.id, h.ID, h.Secret
 			}
@@ -100,7 +102,11 @@ func (g *Gateway) closeKeys(ctx context.Context, app string, all []*spread) {
 	for _, p := range all {
 		if done := p.outcome.Answer != nil; p.reserved && (done || !p.partly && !p.repeated) {
 			n := shard.OfTopic(p.key, g.calls.Shards())
-			keys[n] = append(keys[n], reservation{p.key, reserved{storedClaim: storedClaim{p.id, p.print}}, !done})
+			c := storedClaim{ID: p.id, Print: p.print}
+			if done {
+				c.remember(p.outcome.Answer)
+			}
+			keys[n] = append(keys[n], reservation{p.key, reserved{storedClaim: c}, !done})
 		}
 	}
 	eachShard(keys, func(n int) {

@@ -82,7 +82,7 @@ func (s *Service) postpone(sg *sending) {
 	sg.barrier.add()
 	store.SetValue(scheduleApp, dueKey(sg.notBefore.UnixMilli(), sg.id), text, time.Time{}, sg)
 	if sg.claim != nil {
-		s.saveClaim(sg.claim)
+		s.saveClaim(sg.claim, &Answer{Status: Scheduled})
 	}
 	store.End(tx)
 	select {
@@ -182,7 +182,7 @@ func (s *Service) sendDue(ctx context.Context) (next int64, f *Fault) {
 
 // sendScheduled sends one push, and takes it out of the schedule. After a crash in between, it sends
 // the push again, but only to devices that have no receipt: message and receipt are stored together.
-// Subscribers of a topic have none, and may get it twice.
+// A push to a topic has a note in their place.
 func (s *Service) sendScheduled(ctx context.Context, v broker.Value) *Fault {
 	s.schedule.mu.Lock()
 	defer s.schedule.mu.Unlock()
@@ -207,7 +207,7 @@ func (s *Service) sendScheduled(ctx context.Context, v broker.Value) *Fault {
 			return f
 		}
 	}
-	if f := s.skipServed(ctx, sg); f != nil {
+	if f := s.prepareScheduled(ctx, v.Key, sg); f != nil {
 		return f
 	}
 	if f := s.withBroker(func(b *broker.Broker) { s.publish(b, sg) }); f != nil {
@@ -241,6 +241,19 @@ func (s *Service) refuseScheduled(ctx context.Context, key string, p *scheduled,
 		s.saveOverview(of, o, nil)
 	}
 	s.cfg.Store.SetValue(scheduleApp, key, nil, time.Time{}, nil)
+}
+
+// prepareScheduled makes sure that nobody gets a push twice that is stored under key.
+func (s *Service) prepareScheduled(ctx context.Context, key string, sg *sending) *Fault {
+	switch sg.note = sg.newNote(); {
+	case sg.note != nil:
+		return s.loadNote(ctx, sg)
+	case sg.topic != "": // QoS 0 comes at most once
+		gone := make(written, 1)
+		s.cfg.Store.SetValue(scheduleApp, key, nil, time.Time{}, gone)
+		return gone.wait(ctx)
+	}
+	return s.skipServed(ctx, sg)
 }
 
 // skipServed removes the devices from sg that have the message in their mailbox already.

@@ -3,6 +3,7 @@ package push
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -46,7 +47,9 @@ func (s *Service) Send(ctx context.Context, app string, wait time.Duration, requ
 			all = append(all, sg)
 		}
 	}
-	s.beginAll(ctx, all)
+	if s.beginAll(ctx, all); slices.ContainsFunc(all, func(sg *sending) bool { return sg.begun }) {
+		s.flushTo(app, b)
+	}
 	b.finish()
 	if !s.await(b) { // nobody may ever say what has become of them
 		for _, sg := range all {
@@ -55,16 +58,21 @@ func (s *Service) Send(ctx context.Context, app string, wait time.Duration, requ
 		}
 		return outcomes
 	}
+	var late refusals
 	for _, sg := range all {
 		if sg.begun {
+			s.takeBack(ctx, sg, &late)
 			s.conclude(ctx, sg)
 		}
 		if sg.shelved != nil && sg.outcome.Fault != nil && (sg.topic == "" || sg.deliveries == nil) { // of a topic, some may have the doorbell
 			s.dropBody(pushKey{app, sg.id}, nil)
 		}
 		if sg.claim != nil && sg.begun && sg.outcome.Answer != nil {
-			s.saveClaim(sg.claim) // all keys go to the disk together
+			s.saveClaim(sg.claim, sg.outcome.Answer) // all keys go to the disk together
 		}
+	}
+	if slices.ContainsFunc(all, func(sg *sending) bool { return sg.unflushed }) {
+		_ = s.flush(app).wait(ctx) // the messages are safe in any case
 	}
 	for _, sg := range all {
 		if sg.claim != nil {
@@ -105,8 +113,13 @@ func (s *Service) check(app string, r *Request) (*push, *Fault) {
 // all before the next, so that a batch waits for the Store no more often than a single push.
 func (s *Service) beginAll(ctx context.Context, all []*sending) {
 	fresh := make([]*sending, 0, len(all))
+	var unchecked, refused refusals // each must see the pushes in their order
 	for _, sg := range all {
-		if sg.key == "" || s.isNew(ctx, sg) {
+		isNew := sg.key == "" || s.isNew(ctx, sg)
+		if isNew || sg.outcome.Fault != nil {
+			unchecked.screen(sg.push, sg.outcome)
+		}
+		if isNew && sg.outcome.Fault == nil {
 			fresh = append(fresh, sg)
 		}
 	}
@@ -114,9 +127,10 @@ func (s *Service) beginAll(ctx context.Context, all []*sending) {
 	for _, r := range s.nameAll(fresh) {
 		begin := func() {
 			for _, sg := range r.pushes {
-				if s.begin(ctx, sg, room); sg.begun {
+				if s.begin(ctx, sg, room, &refused); sg.begun {
 					room -= len(sg.devices)
 				}
+				refused.add(sg.push, sg.outcome.Fault)
 			}
 		}
 		if r.sheet == nil {
@@ -162,8 +176,10 @@ type sending struct {
 	barrier    *barrier
 	outcome    *Outcome
 	begun      bool
+	arrived    bool         // a Gateway has just brought it
+	unflushed  bool         // a refusal was written after the message, and may not be on disk yet
 	shelved    written      // gets the result of storing the body; nil without the mode pull
-	note       *broker.Note // says who has a broadcast in a cluster, which has no receipts; else nil
+	note       *broker.Note // says who has a message to a topic, which has no receipts; nil if it is not repeated
 	jobBody    []byte       // the storedBody of a job with the mode pull; else nil
 	deliveries []delivery
 	waits      bool   // the caller waits until the devices have the message
@@ -226,6 +242,20 @@ func (b *barrier) finish() {
 // then the message is refused as well.
 func (b *barrier) Committed(error) { b.finish() }
 
+// flush tells when all earlier writes are on disk.
+func (s *Service) flush(app string) written {
+	done := make(written, 1)
+	s.cfg.Store.SetValue(app, outcomeKey(""), nil, time.Time{}, done) // the Store keeps the order, so any write will do
+	return done
+}
+
+// flushTo makes b wait for all earlier writes. The broker does not wait for receipts: it answers as soon as a device
+// has acknowledged the message, and at once for QoS 0.
+func (s *Service) flushTo(app string, b *barrier) {
+	b.add()
+	s.cfg.Store.SetValue(app, outcomeKey(""), nil, time.Time{}, b)
+}
+
 // await waits for b. It returns false if the Service is closed first.
 func (s *Service) await(b *barrier) bool {
 	select {
@@ -236,25 +266,28 @@ func (s *Service) await(b *barrier) bool {
 	}
 }
 
-// begin hands the message to the broker, or to the schedule, unless it is for more than room devices.
-// It does not wait for the disk.
-func (s *Service) begin(ctx context.Context, sg *sending, room int) {
+// begin hands the message to the broker, or to the schedule, unless it is for more than room devices,
+// or would overtake a push that was refused. It does not wait for the disk.
+func (s *Service) begin(ctx context.Context, sg *sending, room int, refused *refusals) {
 	if sg.pull {
 		if sg.outcome.Fault = sg.shelved.wait(ctx); sg.outcome.Fault != nil {
 			return
 		}
 	}
-	if sg.pace != nil {
-		s.beginJob(ctx, sg)
-		return
-	}
-	if sg.group != "" {
+	if sg.group != "" && sg.pace == nil {
 		members, f := s.members(ctx, sg.app, sg.group, room)
 		if f != nil {
 			sg.outcome.Fault = f
 			return
 		}
 		sg.devices = members
+	}
+	if sg.outcome.Fault = refused.check(sg.push); sg.outcome.Fault != nil {
+		return
+	}
+	if sg.pace != nil {
+		s.beginJob(ctx, sg)
+		return
 	}
 	if len(sg.devices) > room {
 		sg.outcome.Fault = tooManyRecipients()
@@ -269,7 +302,7 @@ func (s *Service) begin(ctx context.Context, sg *sending, room int) {
 			sg.barrier.add()
 			s.addOverview(pushKey{sg.app, sg.id}, s.overviewOf(sg), sg.barrier)
 		}
-		s.publish(b, sg)
+		s.publishInOrder(b, sg, refused)
 	})
 	if f != nil {
 		sg.outcome.Fault = f
@@ -296,21 +329,27 @@ const together = 64
 
 // publish offers the message to everybody it is for. It does not block. Each message is stored
 // together with the fact that it is.
-func (s *Service) publish(b *broker.Broker, sg *sending) {
+func (s *Service) publish(b *broker.Broker, sg *sending) { s.publishInOrder(b, sg, new(refusals)) }
+
+// publishInOrder is publish for a push of a batch. It leaves out the devices that were refused an earlier one, and
+// adds the refusals that the broker gives at once.
+func (s *Service) publishInOrder(b *broker.Broker, sg *sending, refused *refusals) {
 	app, store := b.App(sg.app), s.cfg.Store
 	tx := store.Begin()
 	defer func() { store.End(tx) }()
-	send := func(d *delivery, id, topic string) {
+	send := func(d *delivery, id, topic string) *Fault {
 		m := sg.message
 		m.ID, m.TopicName = id, topic
 		d.barrier = sg.barrier
 		if r := b.Send(&broker.Publish{App: app, Message: &m, Deferrer: d, Local: sg.local, Note: sg.note}); r != broker.Pending {
 			d.result = r
+			return refusal(r)
 		}
+		return nil
 	}
 	if sg.topic != "" {
 		sg.deliveries = make([]delivery, 1)
-		send(&sg.deliveries[0], sg.id+string(counted), sg.topic)
+		refused.add(sg.push, send(&sg.deliveries[0], sg.id+string(counted), sg.topic))
 		return
 	}
 	if sg.waits && len(sg.devices) > 0 {
@@ -325,7 +364,10 @@ func (s *Service) publish(b *broker.Broker, sg *sending) {
 			store.End(tx)
 			tx = store.Begin()
 		}
-		send(&sg.deliveries[i], sg.id, inbox+device)
+		d := &sg.deliveries[i]
+		if d.result = refused.verdict(sg.push, device); d.result.OK() {
+			refused.addDevice(sg.push, device, send(d, sg.id, inbox+device))
+		}
 	}
 }
 
@@ -364,6 +406,7 @@ func (s *Service) conclude(ctx context.Context, sg *sending) {
 			now := s.cfg.Now().UnixMilli()
 			s.note(recipient{sg.app, sg.id, sg.devices[i]}, stepEnded, &fact{At: now, End: Refused, Reason: f.Reason}, nil)
 			s.waits.settle(sg.id, false)
+			sg.unflushed = true
 			a.Refused = append(a.Refused, Receipt{Device: sg.devices[i], Status: Refused, Reason: f.Reason, Ended: timeOf(now)})
 		}
 	}

@@ -38,14 +38,14 @@ func (g *Gateway) Send(ctx context.Context, app string, wait time.Duration, requ
 	g.openKeys(ctx, app, all)
 	open := slices.DeleteFunc(slices.Clone(all), (*spread).decided)
 	g.survey(ctx, app, open)
-	for len(open) > 0 {
-		n := 0
-		for bytes := 0; n < len(open) && bytes < roundBytes; n++ {
-			bytes += open[n].message.Size()
-		}
-		g.sendParts(ctx, open[:n], true, 0)
-		g.sendParts(ctx, open[:n], false, wait)
-		open = open[n:]
+	var unchecked, refused refusals // each must see the pushes in their order
+	for _, p := range all {
+		unchecked.screen(p.push, p.outcome)
+	}
+	for open = slices.DeleteFunc(open, (*spread).decided); len(open) > 0; {
+		round := open[:roundLength(open)]
+		g.sendRound(ctx, round, &refused, wait)
+		open = open[len(round):]
 	}
 	g.closeKeys(ctx, app, all)
 	g.undo(ctx, all)
@@ -57,6 +57,40 @@ func (g *Gateway) Send(ctx context.Context, app string, wait time.Duration, requ
 	}
 	return outcomes
 }
+
+// roundLength returns how many of the first pushes can go to the shards at a time, and keep their order.
+func roundLength(all []*spread) (n int) {
+	for bytes := 0; n < len(all) && bytes < roundBytes && all[n].routed() == all[0].routed(); n++ {
+		bytes += all[n].message.Size()
+	}
+	return n
+}
+
+// sendRound sends pushes that go together. refused has the refusals of earlier rounds, and gets those of this one.
+func (g *Gateway) sendRound(ctx context.Context, round []*spread, refused *refusals, wait time.Duration) {
+	g.sendParts(ctx, round, true, parts{})
+	for _, p := range round {
+		refused.screen(p.push, p.outcome)
+	}
+	g.sendParts(ctx, round, false, parts{Wait: wait, Full: refused.full})
+	for _, p := range round {
+		refused.add(p.push, p.outcome.Fault)
+		for _, r := range p.results {
+			if r.Answer != nil && r.Fault.mendable() {
+				for _, to := range r.Answer.Refused {
+					refused.addDevice(p.push, to.Device, r.Fault)
+				}
+			}
+		}
+	}
+}
+
+// publishingShard publishes all pushes to topics, and broadcasts that are no jobs. So they keep their order, hooks and
+// Shared Subscriptions see them once, and a repetition finds its note.
+const publishingShard = 0
+
+// routed reports whether p reaches the shards through the routes. All others are given to each shard directly.
+func (p *spread) routed() bool { return p.topic != "" && p.pace == nil }
 
 // admit checks and names the requests. copies has those that repeat an earlier one among them, by index.
 func (g *Gateway) admit(app string, requests []*Request, outcomes []Outcome) (all []*spread, copies map[int]*spread) {
@@ -77,7 +111,7 @@ func (g *Gateway) admit(app string, requests []*Request, outcomes []Outcome) (al
 			}
 			byKey[p.key] = p
 		}
-		if p.id, p.size, p.local = g.rules.newID(), len(p.devices), p.to.Broadcast; p.pull {
+		if p.id, p.size = g.rules.newID(), len(p.devices); p.pull {
 			p.secret = newSecret()
 		}
 		all = append(all, p)
@@ -128,7 +162,7 @@ func (g *Gateway) survey(ctx context.Context, app string, all []*spread) {
 
 // needs returns the shards that must answer before p begins.
 func (p *spread) needs(shards int) (set shard.Set) {
-	if p.group != "" || p.local || p.pace != nil {
+	if p.group != "" || p.pace != nil {
 		return shard.All(shards)
 	}
 	if len(p.devices) > 1 {
@@ -141,7 +175,7 @@ func (p *spread) needs(shards int) (set shard.Set) {
 
 // split calls add for each part of p that is quiet, or that is not.
 func (p *spread) split(shards int, quiet bool, add func(n int, one part)) {
-	if quiet && p.to.Topic == "" {
+	if quiet && !p.routed() {
 		return
 	}
 	whole := part{scheduled: p.stored(p.id), To: p.to, Secret: p.secret, Several: p.several(), Keyed: p.key != "", Quiet: quiet}
@@ -159,7 +193,7 @@ func (p *spread) split(shards int, quiet bool, add func(n int, one part)) {
 	for n := range shards {
 		weight := len(devices[n])
 		switch {
-		case p.to.Topic != "" && quiet == (n == shard.OfTopic(p.topic, shards)), p.devices != nil && weight == 0,
+		case p.routed() && quiet == (n == publishingShard), p.devices != nil && weight == 0,
 			p.group != "" && p.members[n] == 0 && p.pace == nil && whole.Due == 0:
 			continue
 		case p.group != "" && whole.Due == 0:
@@ -178,8 +212,8 @@ func (p *spread) split(shards int, quiet bool, add func(n int, one part)) {
 	}
 }
 
-// sendParts gives each shard its parts in one call.
-func (g *Gateway) sendParts(ctx context.Context, all []*spread, quiet bool, wait time.Duration) {
+// sendParts gives each shard its parts in one call, with the other fields of q.
+func (g *Gateway) sendParts(ctx context.Context, all []*spread, quiet bool, q parts) {
 	byShard, owners := make(map[int][]part), make(map[int][]*spread)
 	all = slices.DeleteFunc(slices.Clone(all), (*spread).decided)
 	for _, p := range all {
@@ -187,7 +221,7 @@ func (g *Gateway) sendParts(ctx context.Context, all []*spread, quiet bool, wait
 	}
 	var mu sync.Mutex
 	eachShard(byShard, func(n int) {
-		results, f := askForList(ctx, g, callSend, n, parts{byShard[n], wait}, len(byShard[n]))
+		results, f := askForList(ctx, g, callSend, n, parts{byShard[n], q.Wait, q.Full}, len(byShard[n]))
 		mu.Lock()
 		defer mu.Unlock()
 		for i, p := range owners[n] {
