@@ -282,7 +282,7 @@ var routeTable = []openapi.Route{
 		Answer: LogLevel{},
 	},
 	{
-		Method: "PUT", Path: "/v1/log-level", Doc: "Changes which messages the log gets, until the node stops.",
+		Method: "PUT", Path: "/v1/log-level", Doc: "Changes which messages the log gets, until the node stops. In a cluster, it does so on all nodes that run.",
 		Scopes: []string{"admin"}, AllApps: true,
 		Params: []openapi.Param{{Name: "level", Doc: "The least important messages that the log gets.", Example: "debug", Required: true, Schema: openapi.Schema{Enum: []string{"debug", "info", "warn", "error"}}}},
 		Answer: LogLevel{}, Errors: problems(errParameter),

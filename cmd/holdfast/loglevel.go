@@ -13,6 +13,7 @@ import (
 )
 
 const logLevelNotes = `Without a LEVEL the command prints the current one. The next start uses log_level from the configuration again.
+In a cluster, a LEVEL applies to all nodes that run. A signal applies to one.
 
 Examples:
   holdfast log-level            what is logged now
