@@ -43,7 +43,7 @@ func (n *Node) openHome(settings broker.Config, shard int, read func()) (*home, 
 		return nil, err
 	}
 	h := &home{log: log, store: settings.Store}
-	h.push = newPush(&settings, c, shard, log)
+	h.push = n.newPush(&settings, shard, log)
 	if h.presence = newPresence(&settings, c.Broker.Presence, log); h.presence != nil {
 		settings.Hooks = append(slices.Clip(settings.Hooks), h.presence)
 	}

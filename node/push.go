@@ -28,7 +28,8 @@ func newKeys(store broker.Store, log *slog.Logger) *apikey.Keys {
 // newPush returns what carries out the pushes of the HTTP API, and sets it as the broker's Tracker. It
 // returns nil if the Store keeps no values. Receipts of stored messages are written whether or not the
 // API is on.
-func newPush(settings *broker.Config, c *config.Config, shard int, log *slog.Logger) *push.Service {
+func (n *Node) newPush(settings *broker.Config, shard int, log *slog.Logger) *push.Service {
+	c := n.cfg.Settings
 	store, ok := settings.Store.(broker.ValueStore)
 	if !ok {
 		return nil
@@ -37,7 +38,7 @@ func newPush(settings *broker.Config, c *config.Config, shard int, log *slog.Log
 	pc.Store, pc.Log = store, log
 	if settings.Router != nil {
 		pc.Shard, pc.Shards = shard, c.Cluster.Shards
-		pc.Usage = settings.Usage
+		pc.Usage, pc.Gateway = settings.Usage, n.member.pushes
 	}
 	p := push.New(pc)
 	settings.Tracker = p

@@ -63,7 +63,7 @@ func inShards(t *testing.T, f func(t *testing.T, s *shards)) {
 		for i := range nodes {
 			port := router.Open(shard.Tenure{Shard: i, Term: 1, Holds: func() bool { return true }})
 			s.disks[i] = &disk{Store: memory.New()}
-			nodes[i] = startBroker(t, s.disks[i], broker.Config{Router: port, Hooks: []broker.Hook{&s.published}}, func(c *push.Config) { c.Shard, c.Shards = i, len(nodes) })
+			nodes[i] = startBroker(t, s.disks[i], broker.Config{Router: port, Hooks: []broker.Hook{&s.published}}, func(c *push.Config) { c.Shard, c.Shards, c.Gateway = i, len(nodes), s.Gateway })
 			defer nodes[i].stop()
 			defer port.Close(t.Context())
 			port.Serve(nodes[i].broker)

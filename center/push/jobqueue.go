@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync"
@@ -24,7 +25,9 @@ type jobQueue struct {
 	mu      sync.Mutex // held while a jobRecord is read, changed and stored, and while messages are handed to the broker
 	running *job       // nil if there is none; only changed by the queue's goroutine
 
-	tries int // how often the Store has failed to keep a message since the cursor moved; owned by the queue's goroutine
+	// owned by the queue's goroutine
+	tries   int       // how often the Store has failed to keep a message since the cursor moved
+	awaited queueHead // of the shard that this one waits for: see jobturn.go
 }
 
 // wake makes the queue look for something to do.
@@ -228,20 +231,37 @@ func (s *Service) finish(q *jobQueue, j *job, state JobStatus, reason string) {
 	s.leave(q)
 }
 
-// nextJob chooses the job that is sent next: one that has begun, or the oldest one whose time has come.
-// If there is none, it returns how long to wait.
+// nextJob chooses the job that is sent next. If there is none, it returns how long to wait.
 func (s *Service) nextJob(ctx context.Context, q *jobQueue) (wait time.Duration, f *Fault) {
+	var turn string
+	if s.cfg.Gateway != nil {
+		var mine bool
+		if turn, mine, f = s.turn(ctx, q); f != nil || turn != "" && !mine {
+			return turnPoll, f
+		}
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	next, wait, f := s.firstJob(ctx, q.app, turn, func(id string) { s.clearJob(q.app, id, &jobRecord{Devices: MaxDevices}) })
+	if s.cfg.Gateway != nil && (next == nil) != (turn == "") { // the queue has changed meanwhile
+		return turnPoll, f
+	}
+	q.running = next
+	return wait, f
+}
+
+// firstJob returns the job of an App that has begun. Else it returns the one with the ID wanted or, if that is empty,
+// the oldest one whose time has come. If there is none, it returns how long to wait. It calls over for the jobs in the
+// queue that have ended or are damaged.
+func (s *Service) firstJob(ctx context.Context, app, wanted string, over func(id string)) (next *job, wait time.Duration, f *Fault) {
 	wait = idle
-	var next *job
-	f2 := s.waitingJobs(ctx, q.app, func(id string) bool {
+	f2 := s.waitingJobs(ctx, app, func(id string) bool {
 		var r *jobRecord
-		if r, f = s.loadJob(ctx, q.app, id); f != nil {
+		if r, f = s.loadJob(ctx, app, id); f != nil {
 			return false
 		}
 		if r == nil || r.Ended != 0 {
-			s.clearJob(q.app, id, &jobRecord{Devices: MaxDevices})
+			over(id)
 			return true
 		}
 		ahead := timeOf(r.NotBefore).Sub(s.cfg.Now())
@@ -249,18 +269,15 @@ func (s *Service) nextJob(ctx context.Context, q *jobQueue) (wait time.Duration,
 			wait = min(wait, ahead)
 			return true
 		}
-		if next == nil || r.Started != 0 {
+		if r.Started != 0 || next == nil && (wanted == "" || wanted == id) {
 			next = &job{id: id, record: *r, left: make(chan struct{})}
 		}
 		return r.Started == 0
 	})
-	if f == nil {
-		f = f2
+	if f = cmp.Or(f, f2); f != nil {
+		return nil, wait, f
 	}
-	if f == nil {
-		q.running = next
-	}
-	return wait, f
+	return next, wait, nil
 }
 
 // waitingJobs calls f for each job of an App that has not ended, the oldest first, until f returns

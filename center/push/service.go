@@ -33,6 +33,8 @@ type Config struct {
 	Now func() time.Time
 	// Shard is which of a cluster's Shards the Service belongs to: see [Gateway]. Both are 0 for a single node.
 	Shard, Shards int
+	// Gateway lets the shards send the jobs of an App one after the other. It is nil for a single node.
+	Gateway *Gateway
 	// Usage makes MaxReceipts hold for all shards together. It is nil for a single node.
 	Usage *usage.Table
 }

@@ -13,17 +13,18 @@ import (
 
 // What a Gateway asks the Services of the shards. The types are a wire format: see package call.
 const (
-	callSurvey   call.Method[survey, reply[surveyed]]         = "push.survey"
-	callReserve  call.Method[reservations, reply[[]reserved]] = "push.reserve"
-	callSend     call.Method[parts, reply[[]partOutcome]]     = "push.send"
-	callMessage  call.Method[query, reply[messagePart]]       = "push.message"
-	callWithdraw call.Method[query, reply[Recalled]]          = "push.withdraw"
-	callFindBody call.Method[query, reply[int]]               = "push.find-body"
-	callBody     call.Method[query, reply[storedBody]]        = "push.body"
-	callGroup    call.Method[query, reply[Group]]             = "push.group"
-	callBind     call.Method[binding, reply[struct{}]]        = "push.bind"
-	callJobs     call.Method[query, reply[JobList]]           = "push.jobs"
-	callJob      call.Method[jobOrder, reply[jobPart]]        = "push.job"
+	callSurvey    call.Method[survey, reply[surveyed]]         = "push.survey"
+	callReserve   call.Method[reservations, reply[[]reserved]] = "push.reserve"
+	callSend      call.Method[parts, reply[[]partOutcome]]     = "push.send"
+	callMessage   call.Method[query, reply[messagePart]]       = "push.message"
+	callWithdraw  call.Method[query, reply[Recalled]]          = "push.withdraw"
+	callFindBody  call.Method[query, reply[int]]               = "push.find-body"
+	callBody      call.Method[query, reply[storedBody]]        = "push.body"
+	callGroup     call.Method[query, reply[Group]]             = "push.group"
+	callBind      call.Method[binding, reply[struct{}]]        = "push.bind"
+	callJobs      call.Method[query, reply[JobList]]           = "push.jobs"
+	callJob       call.Method[jobOrder, reply[jobPart]]        = "push.job"
+	callQueueHead call.Method[query, reply[queueHead]]         = "push.queue-head"
 )
 
 // query asks about a message, body or group, or for a list.
@@ -66,6 +67,7 @@ func (s *Service) Offer(ms call.Methods) {
 	callReserve.Serve(ms, s.reserve)
 	callSend.Serve(ms, s.sendParts)
 	callMessage.Serve(ms, s.messagePart)
+	callQueueHead.Serve(ms, s.queueHead)
 	callJob.Serve(ms, s.orderJob)
 	callWithdraw.Serve(ms, func(ctx context.Context, q query) reply[Recalled] {
 		r := replyOf(s.Withdraw(ctx, q.App, q.Name))
