@@ -82,7 +82,7 @@ func (k *Carried) Input(data []byte) {
 }
 
 // End says that no more input comes. With ErrPeerGone the peer may still read, and the connection ends
-// when the handler is done with its input. With other errors it does not wait for a handler that pauses.
+// when the handler is done with its input. With other errors it waits only for an [EndKeeper].
 func (k *Carried) End(err error) {
 	k.nc.carriage.end = err
 	k.loop.Post((*inputTask)(k))
@@ -101,7 +101,7 @@ func (c *Conn) concludeCarried() {
 	switch k := c.nc.carriage; {
 	case c.due():
 	case k.end != nil && !errors.Is(k.end, ErrPeerGone):
-		if c.held() || !c.keptOpen() {
+		if !c.keptOpen() {
 			c.finish(k.end)
 		}
 	case c.ended, c.held():

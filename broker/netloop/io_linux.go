@@ -53,6 +53,15 @@ func rawRead(fd int32, b []byte) (int, syscall.Errno) {
 	return int(r), 0
 }
 
+// unreadBytes returns how many bytes wait in the socket, or 0 if that is unknown.
+func (c *Conn) unreadBytes() int {
+	if c.fd < 0 {
+		return 0
+	}
+	n, _ := unix.IoctlGetInt(int(c.fd), unix.SIOCINQ)
+	return n
+}
+
 // onPollOut continues a write that found the socket full, or a dial.
 func (c *Conn) onPollOut() {
 	if c.dialing {

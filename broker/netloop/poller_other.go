@@ -25,6 +25,7 @@ func (l *Loop) openConns() iter.Seq[*Conn] { return maps.Keys(l.conns) }
 func (l *Loop) connsByFD() []*Conn { return nil }
 
 func (c *Conn) isOpen() bool      { return !c.nc.closed }
+func (c *Conn) unreadBytes() int  { return 0 }
 func (c *Conn) writeLocked(*Loop) { c.mu.Unlock() }
 func (c *Conn) updateInterest()   { c.updatePortable() }
 func (c *Conn) release()          { c.releasePortable() }

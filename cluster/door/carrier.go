@@ -10,12 +10,16 @@ import (
 	"github.com/holdfast-mqtt/holdfast/cluster/door/mux"
 )
 
+// maxSyncs bounds the takeovers that wait for one connection's door.
+const maxSyncs = 16
+
 // carrier is the home's end of a stream. It implements netloop.Carrier. The loop owns it.
 type carrier struct {
 	stream
 	conn        *netloop.Carried
-	certificate string // DER
-	direct      string // see seat.Seat
+	certificate string   // DER
+	direct      string   // see seat.Seat
+	syncs       []func() // wait for the door's answer, oldest first
 }
 
 // welcome opens the connection for a stream that a door has begun, or closes the stream.
@@ -54,18 +58,48 @@ func (c *carrier) open(h *Home, front NewHandler, hello *mux.Greeting) {
 	})
 }
 
-func (c *carrier) Carry(b []byte) int { return c.send(b) }
+// Carry drops the output of a closed stream, so that the front can finish its input.
+func (c *carrier) Carry(b []byte) int {
+	if c.Closed() {
+		return len(b)
+	}
+	return c.send(b)
+}
+
+// Sync implements netloop.Syncer.
+func (c *carrier) Sync(done func()) {
+	if c.Closed() || c.link.version.Load() < 2 || len(c.syncs) >= maxSyncs {
+		done()
+		return
+	}
+	c.syncs = append(c.syncs, done)
+	c.link.mux.Sync(c.Stream)
+	c.link.flushSoon()
+}
 
 func (c *carrier) Ready() { c.grant() }
 
 func (c *carrier) Release(status uint16) {
 	c.close(mux.Farewell{Detail: status})
+	c.synced(len(c.syncs))
 	c.link.lane.door.stats.carried.Add(-1)
 }
 
 func (c *carrier) resume() { c.conn.Writable() }
 
-func (c *carrier) lost(err error) { c.conn.End(err) }
+func (c *carrier) lost(err error) {
+	c.conn.End(err)
+	c.conn.Writable()
+	c.synced(len(c.syncs))
+}
+
+// synced tells the first n of those who wait for the door.
+func (c *carrier) synced(n int) {
+	for _, done := range c.syncs[:n] {
+		done()
+	}
+	c.syncs = c.syncs[n:]
+}
 
 func (c *carrier) receive(e mux.Event) error {
 	switch e.Kind {
@@ -77,7 +111,9 @@ func (c *carrier) receive(e mux.Event) error {
 		nc := (*netloop.Conn)(c.conn)
 		nc.Handler().OnShutdown(nc)
 	case mux.Close:
-		c.conn.End(doorError(e.Farewell))
+		c.lost(doorError(e.Farewell))
+	case mux.Sync:
+		c.synced(min(len(c.syncs), 1))
 	}
 	return nil
 }

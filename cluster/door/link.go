@@ -3,6 +3,7 @@ package door
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
@@ -27,6 +28,8 @@ type link struct {
 	lane *lane
 	peer shard.Node // without an Address at the home
 	out  *outbox
+
+	version atomic.Int32 // of the connection; set before anything is received
 
 	// owned by the loop
 	mux    *mux.Mux

@@ -115,8 +115,12 @@ func (r *relay) resign() {
 func (r *relay) resume() { r.nc.ResumeRead() }
 
 func (r *relay) receive(e mux.Event) error {
-	if e.Kind == mux.Close {
+	switch e.Kind {
+	case mux.Close:
 		return r.closed(e.Farewell)
+	case mux.Sync:
+		r.sync()
+		return nil
 	}
 	if r.visit != nil {
 		r.visit = nil
@@ -125,6 +129,14 @@ func (r *relay) receive(e mux.Event) error {
 	}
 	r.write(e.Data)
 	return nil
+}
+
+// sync answers the home when all that the client has sent is on its way there.
+func (r *relay) sync() {
+	r.nc.CatchUp(func() bool { return !r.Closed() && r.nc.HasInput() }, func() {
+		r.link.mux.Sync(r.Stream)
+		r.link.flushSoon()
+	})
 }
 
 // write sends output of the home to the client.

@@ -37,6 +37,9 @@ func (l *link) dial() {
 // serve moves bytes between c and the loop until either direction fails, or the Door is closed.
 func (l *link) serve(c net.Conn) {
 	d := l.lane.door
+	if v, ok := c.(interface{ Version() int }); ok {
+		l.version.Store(int32(v.Version()))
+	}
 	d.stats.links.Add(1)
 	defer d.stats.links.Add(-1)
 	ctx, fail := context.WithCancelCause(d.ctx)

@@ -13,9 +13,10 @@
 //	4 End     door  none: the client sends no more, but may still read
 //	5 Leave   door  none: the door's node stops, and the home should say goodbye
 //	6 Close   both  a Farewell; it is the sender's last frame for the stream, and is not answered
+//	129 Sync  both  none; from version 2. The home asks, and the door answers behind all that the client has sent
 //
 // Each direction of a stream begins with Window bytes of credit, and never has more. Frames for a
-// closed stream are ignored, since they may have crossed the Close. So are kinds from 128 on, and bytes
+// closed stream are ignored, since they may have crossed the Close. So are unknown kinds from 128 on, and bytes
 // behind the last field of a payload: later versions may add these. All else that breaks the rules is an
 // error that ends the link.
 package mux
@@ -51,6 +52,7 @@ const (
 	Close
 
 	optional Kind = 128
+	Sync     Kind = 129
 )
 
 // ErrProtocol is wrapped by all errors of this package. The link is of no use afterwards.
@@ -154,6 +156,9 @@ func (m *Mux) End(s *Stream) {
 
 // Leave asks the home to say goodbye to the client.
 func (m *Mux) Leave(s *Stream) { m.put(Leave, s, nil) }
+
+// Sync asks the door for all that the client has sent, or tells the home that it has been sent.
+func (m *Mux) Sync(s *Stream) { m.put(Sync, s, nil) }
 
 // Close ends a stream, unless it is closed already.
 func (m *Mux) Close(s *Stream, f Farewell) {

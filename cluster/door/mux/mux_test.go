@@ -51,6 +51,8 @@ func (e *end) do(verb string, id, n int) (result string) {
 		e.End(e.all[id-1])
 	case "leave":
 		e.Leave(e.all[id-1])
+	case "sync":
+		e.Sync(e.all[id-1])
 	case "close":
 		e.Close(e.all[id-1], Farewell{Moved, 5, "why"})
 	case "drop":
@@ -89,7 +91,7 @@ func (e *end) receive(b []byte) string {
 		case ev.Kind == Close:
 			text = fmt.Sprint("close ", ev.Stream.id, ev.Farewell)
 		case ev.Kind != Ping:
-			text = fmt.Sprint([]string{Credit: "credit ", End: "end ", Leave: "leave "}[ev.Kind], ev.Stream.id)
+			text = fmt.Sprint([]string{Credit: "credit ", End: "end ", Leave: "leave ", Sync: "sync "}[ev.Kind], ev.Stream.id)
 		}
 		events = append(events, text)
 	}

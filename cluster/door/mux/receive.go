@@ -42,9 +42,9 @@ func (m *Mux) Receive(b []byte) (e Event, n int, err error) {
 
 func (m *Mux) frame(k Kind, id uint64, payload []byte) (Event, error) {
 	switch {
-	case k == Ping, k >= optional:
+	case k == Ping, k >= optional && k != Sync:
 		return Event{}, nil
-	case k > Close, m.door && (k == Open || k == End || k == Leave):
+	case k > Close && k < optional, m.door && (k == Open || k == End || k == Leave):
 		return Event{}, violation("a frame of kind %d", k)
 	case k == Open:
 		return m.accept(id, payload)

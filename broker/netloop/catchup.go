@@ -1,0 +1,70 @@
+package netloop
+
+import "time"
+
+const (
+	// maxCatchUp is how long CatchUp waits at most.
+	maxCatchUp = 2 * time.Second
+	// quickLooks is in how many turns in a row CatchUp looks at the connection before it pauses in between.
+	quickLooks = 4
+)
+
+// Syncer is a Carrier that can tell when it has passed on all input.
+type Syncer interface {
+	// Sync calls done on the loop when all that had reached the other engine at the time of the call has been given
+	// to [Carried.Input]. It need not if the connection ends first.
+	Sync(done func())
+}
+
+// CatchUp calls done on the loop when the handler has got all that the peer has sent so far, also to another
+// engine, and busy returns false. It waits for 2 s at most, and not beyond the end of the connection. Input that
+// the handler has paused counts only through busy.
+func (c *Conn) CatchUp(busy func() bool, done func()) {
+	w := &catchUp{conn: c, busy: busy, done: done, until: time.Now().Add(maxCatchUp)}
+	if k := c.carriage(); k != nil && !c.ended {
+		if far, ok := k.Carrier.(Syncer); ok {
+			w.syncing = true
+			far.Sync(func() {
+				w.syncing, w.looks = false, 0
+				c.loop.Post(w)
+			})
+		}
+	}
+	w.Run(c.loop)
+}
+
+// catchUp looks at a connection again and again. So other connections need no state for it. The loop owns it.
+type catchUp struct {
+	conn    *Conn
+	busy    func() bool
+	done    func() // nil once it has been called
+	until   time.Time
+	syncing bool
+	looks   int
+	timer   *time.Timer
+}
+
+// Run implements Task.
+func (w *catchUp) Run(l *Loop) {
+	c, done := w.conn, w.done
+	if done == nil {
+		return
+	}
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+	left := time.Until(w.until)
+	if c.ended || left <= 0 || !w.syncing && !c.due() && (c.held() || c.unreadBytes() == 0) && !w.busy() {
+		w.done = nil
+		done()
+		return
+	}
+	if w.looks++; w.looks <= quickLooks && !w.syncing {
+		l.Post(w)
+		return
+	}
+	w.timer = time.AfterFunc(min(time.Millisecond<<min(w.looks/2, 7), left), func() { l.Post(w) })
+}
+
+// HasInput reports whether input has arrived that the handler has not consumed.
+func (c *Conn) HasInput() bool { return len(c.in) > 0 || c.unreadBytes() > 0 }
