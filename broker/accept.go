@@ -27,6 +27,9 @@ type Arrival struct {
 // the message where it was published.
 func (b *Broker) Accept(sc *Scratch, in *Arrival) Result {
 	a, m := in.App, in.Message
+	if m.TopicName == flushTopic {
+		return Accepted
+	}
 	p := publishing{sc: sc, Publish: Publish{App: a, Message: m, Deferrer: in.Deferrer}, attended: in.Deferrer != nil, arrival: in}
 	if in.Will {
 		p.attempt = 1
@@ -83,11 +86,6 @@ func (p *publishing) narrow(m *Message, to *matches) (settled int) {
 		}
 		p.handAway(filter, m)
 		settled++
-	}
-	if m.Retain {
-		for i := range to.Subs {
-			to.Subs[i].Subscriber.supersede(m.TopicName)
-		}
 	}
 	return settled
 }

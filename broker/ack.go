@@ -29,6 +29,10 @@ func (s *Session) Unacknowledged() int {
 	return s.unacknowledged()
 }
 
+// OwnedBy reports whether the connection with that epoch still owns the Session. If not, its acknowledgements are
+// Unknown, and the front must not answer them: the client would rely on something that is not recorded.
+func (s *Session) OwnedBy(epoch uint64) bool { return s.epoch.Load() == epoch }
+
 // Ack settles a QoS 1 delivery (PUBACK).
 func (s *Session) Ack(sc *Scratch, epoch uint64, id PacketID) Outcome {
 	return s.step(sc, epoch, id, inflight.AwaitAck, false)

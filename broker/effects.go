@@ -14,6 +14,7 @@ const (
 	loadRetained                     // read retained messages
 	handOn                           // give messages to other members of their group
 	loadUrgent                       // read urgent messages ahead of their page
+	askShards                        // read retained messages from other shards
 )
 
 // mailboxWork are the effects that use the mailbox. Only one of them is under way at a time.
@@ -44,7 +45,8 @@ func (w *work) busy(any effects) bool { return w.underWay&any != 0 }
 type ordered struct {
 	session *Session
 	todo    effects
-	refused []item // of handOn
+	refused []item      // of handOn
+	reads   *shardReads // of askShards
 }
 
 // unlock releases s.mu and carries out the effects that were ordered, or leaves that to withScratch.
@@ -59,6 +61,12 @@ func (s *Session) unlock(sc *Scratch) {
 	if o.todo&handOn != 0 {
 		o.refused, s.extra.refused = s.extra.refused, nil
 		s.done(handOn)
+	}
+	if o.todo&askShards != 0 {
+		if !s.asleep() && s.backlog != nil {
+			o.reads = s.backlog.reads
+		}
+		s.done(askShards)
 	}
 	s.mu.Unlock()
 	sc.forgetGone()
@@ -89,6 +97,9 @@ func (o ordered) carryOut() {
 	}
 	if todo&loadRetained != 0 {
 		retainedRequest{session: s}.send()
+	}
+	if o.reads != nil {
+		o.reads.send(s)
 	}
 	if todo&handOn != 0 {
 		s.app.broker.withScratch(func(sc *Scratch) {

@@ -61,6 +61,13 @@ type Lagger interface {
 	Lags() bool
 }
 
+// InputFinisher is a Link whose client may have sent more than the broker has seen. A takeover waits for that.
+type InputFinisher interface {
+	// FinishInput calls done when the front has processed all that the client has sent so far, or when that has
+	// taken too long. It is called as Link's methods are, and must not call done before it returns.
+	FinishInput(done func())
+}
+
 // Reasons for Link.End and results of calls.
 var (
 	// ErrTakenOver means that the same Client Identifier has connected again.

@@ -56,8 +56,13 @@ type backlog struct {
 	waiting      fifo.Queue[item]
 	bytes        int // of queued
 	waitingBytes int
-	jobs         []retainedJob
 	purgedAt     time.Duration // when queued was last searched for expired messages; 0 means never
+
+	// Retained messages for new subscriptions.
+	jobs       []retainedJob
+	lastJob    uint32            // number of the newest
+	superseded map[uint64]uint32 // lastJob when a message was taken, by a hash of its Topic Name
+	reads      *shardReads       // nil until a job asks other shards
 }
 
 // asleep reports whether the Session is asleep, and so has no live part.

@@ -8,8 +8,11 @@ func (s *Session) offer(p *publishing, it *item) Result {
 	return r
 }
 
-func (s *Session) offerLocked(p *publishing, it *item) Result {
+func (s *Session) offerLocked(p *publishing, it *item) (r Result) {
 	sc := p.sc
+	if s.owesRetained() {
+		s.retainedFirst(sc, it)
+	}
 	switch {
 	case s.in(ended):
 		return Accepted // the Session is owed nothing any more
@@ -25,9 +28,14 @@ func (s *Session) offerLocked(p *publishing, it *item) Result {
 		s.offerQoS0(sc, it)
 		return Accepted
 	case s.started() && s.caughtUp() && s.windowOpen() && !s.persistent() && !it.addressed:
-		return s.sendNow(p, it)
+		r = s.sendNow(p, it)
+	default:
+		r = s.take(p, it)
 	}
-	return s.take(p, it)
+	if r.OK() {
+		s.took(it.msg)
+	}
+	return r
 }
 
 // offerQoS0 sends the message now or drops it.
@@ -46,6 +54,7 @@ func (s *Session) offerQoS0(sc *Scratch, it *item) {
 	case Oversized:
 		s.dropped(sc, it.msg, DropOversized)
 	case Sent:
+		s.took(it.msg)
 	}
 }
 

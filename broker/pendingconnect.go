@@ -13,9 +13,25 @@ type pendingConnect struct {
 }
 
 // enter connects the client to the Session of its Client Identifier, now or when the Session's record
-// has been loaded.
+// has been loaded. An older connection may first finish what it has sent: a client that says DISCONNECT and
+// connects again at once is not taken over.
 func (p pendingConnect) enter(sc *Scratch) {
 	s := p.App.obtain(sc, p.ClientID)
+	if s.in(online) {
+		if older, ok := s.link.(InputFinisher); ok {
+			older.FinishInput(func() { p.App.broker.withScratch(p.enterNow) })
+			s.unlock(sc)
+			return
+		}
+	}
+	p.enterLocked(sc, s)
+}
+
+// enterNow is enter without waiting for an older connection.
+func (p pendingConnect) enterNow(sc *Scratch) { p.enterLocked(sc, p.App.obtain(sc, p.ClientID)) }
+
+// enterLocked is called with s.mu held and unlocks it.
+func (p pendingConnect) enterLocked(sc *Scratch, s *Session) {
 	if s.in(opening | asleep) {
 		p.await(sc, s)
 		return
@@ -209,7 +225,9 @@ func (p pendingConnect) save(s *Session, r Connected) *connectSave {
 		s.saveRecord(c)
 		return c
 	case s.extra.will != nil: // so that the Will is published if the node goes down
-		s.saveRecord(nil)
+		c := &connectSave{r: r, done: p.done, onlyWill: true}
+		s.saveRecord(c)
+		return c
 	default: // nothing is left of what was stored
 		s.app.broker.store.DeleteSession(s.key(), 0, nil)
 		s.extra.record = recordState{}
@@ -224,6 +242,8 @@ type connectSave struct {
 	r     Connected
 	done  func(Connected)
 	state atomic.Uint32 // as in appended
+
+	onlyWill bool // the Session ends with its connection
 }
 
 // early reports whether the Store answered before its call returned. If not, Committed calls done.
@@ -232,9 +252,10 @@ func (c *connectSave) early() bool {
 }
 
 // Committed implements Commit. If the Store has no space for the record, an existing Session
-// continues with its older record. A new Session would not survive a restart, and is refused.
+// continues with its older record, and a transient one has its Will only in RAM. A new persistent Session would not
+// survive a restart, and is refused.
 func (c *connectSave) Committed(err error) {
-	if err == nil || c.r.Present {
+	if err == nil || c.r.Present || c.onlyWill {
 		if c.state.Swap(appendSafe) == appendReturned {
 			c.done(c.r)
 		}

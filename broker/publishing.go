@@ -38,6 +38,9 @@ type publishing struct {
 	toGroups bool       // it is owed to a Shared Subscription: see groupmark.go
 	handedOn bool       // op has the receipt already: see offerAgain
 
+	routing  bool      // the message is offered to subscribers right after it has been retained
+	retained *retained // what is kept of it then
+
 	// In a cluster.
 	forwarded bool     // the Router has it, and stores the receipt: see forward.go
 	arrival   *Arrival // it comes from the Router; else nil
@@ -130,8 +133,12 @@ func (p *publishing) route() Result {
 	}
 	result := Accepted
 	if m.Retain && (p.arrival == nil || isSystem(m.TopicName)) { // else the Router has seen to it
+		p.routing = true
 		if result = p.retain(); !result.OK() {
 			return result
+		}
+		if p.retained != nil {
+			defer p.retained.offering.Store(false)
 		}
 	}
 	if m.QoS > 0 && m.TopicName == a.broadcastTopic {

@@ -109,8 +109,7 @@ func (s *Session) AcknowledgeThrough(sc *Scratch, epoch uint64, last Seq) {
 // readState returns what Read returns if nothing more happens.
 func (s *Session) readState() ReadState {
 	steady := s.started() && !s.paused.has(heldBack) && !s.busy(mailboxWork|loadLog) && !s.repeating()
-	far := s.app.broker.cfg.Router != nil && s.busy(loadRetained) // other shards are being asked
-	if steady && !far && s.caughtUp() && !s.logBehind() {
+	if steady && !s.asksShards() && s.caughtUp() && !s.logBehind() {
 		return AllRead
 	}
 	b := s.backlog

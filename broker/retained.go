@@ -3,6 +3,7 @@ package broker
 import (
 	"hash/maphash"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unsafe"
 )
@@ -20,6 +21,8 @@ type retained struct {
 	props     uint32        // bytes; noProps if there are none
 	qos       QoS
 	stored    bool // body is only in the Store
+
+	offering atomic.Bool // its publish is still offering it to subscribers
 }
 
 const noProps = 1<<32 - 1
@@ -117,6 +120,10 @@ func (p *publishing) retain() Result {
 	c.name, c.now = a.newRetained(k)
 	if p.attempt > 0 {
 		c.will = &keptWill{app: a, attempt: p.attempt, it: item{msg: k}, retain: true}
+	}
+	if p.routing {
+		p.retained = c.now
+		c.now.offering.Store(true)
 	}
 	a.retained.Set(c.name, c.now)
 	if c.now.expires != 0 {

@@ -13,6 +13,7 @@ const retainedPage = 128
 // retainedJob finds the retained messages for one subscription, page by page.
 type retainedJob struct {
 	sub     Subscribe
+	number  uint32          // from 1; later jobs have larger ones
 	after   string          // everything up to this Topic Name has been dealt with
 	page    []foundRetained // the next messages
 	more    bool            // others may follow the page
@@ -61,6 +62,20 @@ func (j *retainedJob) cut(n int) {
 	if n > 0 {
 		j.through = j.page[n-1].name
 	}
+}
+
+// item returns the delivery of a retained message for the job's subscription.
+func (j *retainedJob) item(m *Message) item {
+	it := item{msg: m, qos: min(m.QoS, QoS(j.sub.Options.QoS())), retain: true}
+	if j.sub.ID != 0 {
+		it.ids = []uint32{j.sub.ID}
+	}
+	return it
+}
+
+// excludes reports whether No Local keeps r from the Session: v5 [MQTT-3.8.3-3].
+func (j *retainedJob) excludes(s *Session, r *retained) bool {
+	return r.publisher != 0 && j.sub.Options.NoLocal() && r.publisher == publisherHash(s.clientID)
 }
 
 // pass records that the first message of the page has been dealt with.

@@ -23,6 +23,40 @@ func (l *lookup) scheduleRetained(sub Subscribe, isNew bool) {
 	}
 }
 
+// newRetainedJob returns the job that sends the retained messages for sub.
+func (s *Session) newRetainedJob(sub Subscribe) retainedJob {
+	b := s.pending()
+	b.lastJob++
+	return retainedJob{sub: sub, number: b.lastJob, far: s.newFarJob(sub)}
+}
+
+// removeJob removes a job. It takes less time the closer that is to the first.
+func (b *backlog) removeJob(i int) {
+	copy(b.jobs[1:], b.jobs[:i])
+	b.jobs[0] = retainedJob{}
+	if b.jobs = b.jobs[1:]; len(b.jobs) == 0 {
+		b.jobs, b.superseded = nil, nil
+	}
+}
+
+// nextJob returns the index of the first job that does not wait for other shards, or -1. It sees to it that
+// they are asked.
+func (s *Session) nextJob() int {
+	for i := range s.backlog.jobs {
+		switch j := &s.backlog.jobs[i]; {
+		case j.far == nil || len(j.page) > 0:
+			return i
+		case j.far.asking || j.far.delayed:
+		case !j.far.asked: // nor are those behind it
+			s.order(askShards)
+			return -1
+		default:
+			s.order(askShards)
+		}
+	}
+	return -1
+}
+
 // runJobs sends retained messages while the window and the Link have space. Looking at messages that
 // do not match also holds the lock, so after a few pages the rest is left to another turn.
 func (s *Session) runJobs(sc *Scratch) {
@@ -31,11 +65,11 @@ func (s *Session) runJobs(sc *Scratch) {
 		if len(b.jobs) == 0 || !s.windowOpen() || s.busy(loadRetained) {
 			return
 		}
-		job := &b.jobs[0]
-		if len(job.page) == 0 && job.far != nil {
-			s.order(loadRetained)
+		at := s.nextJob()
+		if at < 0 {
 			return
 		}
+		job := &b.jobs[at]
 		if len(job.page) == 0 {
 			space := s.windowSize()
 			if s.window != nil {
@@ -55,7 +89,7 @@ func (s *Session) runJobs(sc *Scratch) {
 			}
 		}
 		if job.done() {
-			b.jobs = b.jobs[1:]
+			b.removeJob(at)
 		}
 	}
 	s.link.Yield(sc.via)
@@ -75,10 +109,14 @@ func (s *Session) sendRetained(sc *Scratch, job *retainedJob) bool {
 		s.app.retained.DeleteIf(f.name, func(r *retained) bool { return r == f.r })
 		fallthrough
 	case job.fetched && f.msg == nil, // it has been removed
-		f.r.publisher != 0 && f.r.publisher == publisherHash(s.clientID) && job.sub.Options.NoLocal(): // v5 [MQTT-3.8.3-3]
+		s.backlog.isSuperseded(job, f.name),
+		job.excludes(s, f.r):
 		job.pass()
 		return true
 	case !s.windowOpen():
+		return false
+	case f.r.offering.Load(): // the Session may be about to get it live
+		s.link.Yield(sc.via)
 		return false
 	case job.fetched:
 		stored := *f.msg
@@ -87,10 +125,7 @@ func (s *Session) sendRetained(sc *Scratch, job *retainedJob) bool {
 	default:
 		f.r.message(s.app, f.name, m)
 	}
-	it := item{msg: m, qos: min(m.QoS, QoS(job.sub.Options.QoS())), retain: true}
-	if job.sub.ID != 0 {
-		it.ids = []uint32{job.sub.ID}
-	}
+	it := job.item(m)
 	if it.qos > 0 && s.persistent() {
 		// It goes to the end of the mailbox, and is sent from there. So it is repeated if the
 		// connection is lost before the client acknowledges it. Nobody waits for the write.
@@ -136,10 +171,6 @@ func (p retainedRequest) send() {
 		return
 	}
 	job := &s.backlog.jobs[0]
-	if job.far != nil {
-		s.askFar(job.far)
-		return
-	}
 	p.filter = job.sub.TopicFilter
 	names := make([]string, len(job.page))
 	for i := range names {

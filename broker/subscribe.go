@@ -40,7 +40,7 @@ func (s *Session) Subscribe(sc *Scratch, epoch uint64, subs []Subscribe, c Commi
 	if h := sc.hooks; h != nil && len(h.subscribed) > 0 {
 		tell(h.subscribed, &Subscribed{ConnectionID: s.connection(), Subscriptions: slices.Clone(subs), Errs: slices.Clone(errs)})
 	}
-	return errs, s.confirm(changed && s.lasting(), c), nil
+	return errs, s.confirm(changed && s.lasting(), s.awaitFirstPages(c)), nil
 }
 
 // lookup finds subscriptions of a Session by their Topic Filters. The Session's lock must be held.

@@ -61,6 +61,12 @@ func (c *conn) onPubRel(f packet.Frame) error {
 	case broker.Stale: // taken over; the connection is about to be closed
 		return nil
 	default:
+		if c.held() { // its PUBLISH may be parked
+			return errLater
+		}
+		if c.acks != nil && c.acks.holds(a.PacketID) { // the client has not waited for PUBREC
+			return c.await(awaitsAnswers)
+		}
 		code = packet.PacketIdentifierNotFound
 	}
 	c.putAck(packet.TypePubComp, a.PacketID, code)

@@ -89,9 +89,18 @@ func reasonOf(r broker.Result) packet.ReasonCode {
 }
 
 func (c *conn) putAck(t packet.Type, id packet.PacketID, code packet.ReasonCode) {
-	if dst, ok := c.nc.BeginControl(8); ok {
+	if dst, ok := c.beginAnswer(8); ok {
 		c.nc.End(c.ls.loop, packet.AppendAck(dst, t, c.version, id, code))
 	}
+}
+
+// beginAnswer is BeginControl, unless the connection has been taken over. What it has sent since is not recorded,
+// so it gets no more answers.
+func (c *conn) beginAnswer(size int) (dst []byte, ok bool) {
+	if !c.session.OwnedBy(c.epoch) {
+		return nil, false
+	}
+	return c.nc.BeginControl(size)
 }
 
 // refusePublish handles a message from an MQTT 3 client that cannot be accepted. MQTT 3 has no
@@ -121,7 +130,7 @@ func newAck(p *packet.Publish) ack {
 }
 
 // ackQueue holds answers back until all earlier ones have been sent. It exists only while a publish
-// waits.
+// or another packet waits.
 type ackQueue struct {
 	acks    []ack
 	head    int
@@ -131,6 +140,7 @@ type ackQueue struct {
 	bytes   int // of the waiting messages
 
 	parking
+	ordering
 }
 
 func (q *ackQueue) len() int { return len(q.acks) - q.head }
@@ -177,11 +187,8 @@ type deferred struct {
 
 // Defer implements broker.Deferrer. It is called during onPublish.
 func (c *conn) Defer() broker.Completion {
-	if c.acks == nil {
-		c.acks = new(ackQueue)
-	}
 	p := &c.ls.in
-	d := &deferred{c: c, number: c.acks.push(newAck(p)), size: len(p.Payload) + len(p.Topic) + len(p.Properties.Forward)}
+	d := &deferred{c: c, number: c.queue().push(newAck(p)), size: len(p.Payload) + len(p.Topic) + len(p.Properties.Forward)}
 	d.name = c.ls.msg.KeptTopicName()
 	if p.QoS == packet.ExactlyOnce {
 		d.qos2 = p.PacketID
@@ -231,10 +238,9 @@ func (d *deferred) Run(*netloop.Loop) {
 	a := &q.acks[q.head+int(d.number-q.base)]
 	a.ready, a.code = true, code
 	c.putReady()
-	c.release()
 }
 
-// putReady sends the answers at the head of the queue that are ready.
+// putReady sends the answers at the head of the queue that are ready, and proceeds.
 func (c *conn) putReady() {
 	q := c.acks
 	for q.head < len(q.acks) && q.acks[q.head].ready {
@@ -242,12 +248,11 @@ func (c *conn) putReady() {
 		c.putAck(a.typ, a.id, a.code)
 	}
 	switch {
-	case q.head == len(q.acks) && q.holding: // an unparkTask follows
-		q.acks, q.head = q.acks[:0], 0
 	case q.head == len(q.acks):
-		c.acks = nil
+		q.acks, q.head = q.acks[:0], 0
 	case q.head > 64 && q.head > len(q.acks)/2:
 		q.acks = append([]ack(nil), q.acks[q.head:]...)
 		q.head = 0
 	}
+	c.proceed()
 }

@@ -70,11 +70,8 @@ func (c *conn) forget(a ack) (later bool) {
 			c.endQoS2()
 			return false
 		}
-		if c.acks == nil {
-			c.acks = new(ackQueue)
-		}
 		a.ready = false
-		f.number = c.acks.push(a)
+		f.number = c.queue().push(a)
 		c.acks.unready++
 		c.hold()
 		return true
@@ -115,5 +112,4 @@ func (f *forgetting) Run(*netloop.Loop) {
 	q.acks[q.head+int(f.number-q.base)].ready = true
 	c.endQoS2()
 	c.putReady()
-	c.release()
 }

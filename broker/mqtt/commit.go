@@ -34,6 +34,7 @@ type subscribing struct {
 	c       *conn
 	answer  packet.SubAck
 	filters []string // of a SUBSCRIBE
+	counted bool     // in ordering.subscribes
 	err     error
 }
 
@@ -44,6 +45,9 @@ func (s *subscribing) Committed(err error) {
 	}
 }
 
+// AwaitsRetained implements broker.RetainedCommit.
+func (*subscribing) AwaitsRetained() {}
+
 // Run implements netloop.Task.
 func (s *subscribing) Run(*netloop.Loop) {
 	c := s.c
@@ -52,6 +56,10 @@ func (s *subscribing) Run(*netloop.Loop) {
 	}
 	if err := s.give(); err != nil {
 		c.fail(err)
+	}
+	if s.counted && c.acks != nil {
+		c.acks.subscribes--
+		c.proceed()
 	}
 }
 

@@ -32,6 +32,7 @@ type conn struct {
 
 	// fixed once the Link is given to the broker
 	version   packet.Version
+	unflushed bool   // owned by the loop, and here to fill padding: publishes may have yet to take effect; see order.go
 	bridge    bool   // MQTT 3 bridge: all subscriptions are No Local and Retain As Published
 	maxPacket uint32 // the client's Maximum Packet Size; 0 means no bound
 
@@ -105,11 +106,15 @@ func (c *conn) take(nc *netloop.Conn, data []byte) (consumed int) {
 		if c.state != awaitConnect || !seat.Of(nc).Repeats() {
 			count(&c.ls.packets[f.Type])
 		}
-		if c.held() && !overtakes(f.Type) {
+		if c.held() && !c.overtakes(f.Type) {
 			c.park(f, raw)
 			continue
 		}
 		if err := c.handle(f); err != nil {
+			if errors.Is(err, errLater) {
+				c.park(f, raw)
+				continue
+			}
 			c.fail(c.foreign(err, raw))
 			return len(data)
 		}
@@ -130,7 +135,7 @@ func (c *conn) holdBack(nc *netloop.Conn, data []byte, consumed int) int {
 	return consumed
 }
 
-// handle processes one packet. If it returns an error, the connection must be closed.
+// handle processes one packet. If it returns an error other than errLater, the connection must be closed.
 func (c *conn) handle(f packet.Frame) error {
 	if c.state == awaitConnect {
 		if f.Type != packet.TypeConnect {
@@ -140,6 +145,11 @@ func (c *conn) handle(f packet.Frame) error {
 	}
 	if c.state == connecting && f.Type != packet.TypeAuth { // v5 [MQTT-4.12.0-3]
 		return protocolError("read "+f.Type.String(), errUnexpected)
+	}
+	if c.ls.sharded {
+		if err := c.keepOrder(f.Type); err != nil {
+			return err
+		}
 	}
 	switch f.Type {
 	case packet.TypePublish:
@@ -169,16 +179,6 @@ func (c *conn) handle(f packet.Frame) error {
 	return protocolError("read "+f.Type.String(), errUnexpected)
 }
 
-func (c *conn) onPing(f packet.Frame) error {
-	if err := packet.DecodePing(f); err != nil {
-		return err
-	}
-	if dst, ok := c.nc.BeginControl(2); ok {
-		c.nc.End(c.ls.loop, packet.AppendPingResp(dst))
-	}
-	return nil
-}
-
 // OnWritable implements netloop.Handler.
 func (c *conn) OnWritable(*netloop.Conn) {
 	if c.state == connected {
@@ -205,6 +205,7 @@ func (c *conn) OnTimer(nc *netloop.Conn) {
 			return
 		}
 		c.endPause(nc)
+		c.proceed()
 		c.checkKeepAlive(nc)
 	case closed:
 	}
@@ -226,15 +227,15 @@ func (c *conn) checkKeepAlive(nc *netloop.Conn) {
 	c.armTimer()
 }
 
-// armTimer schedules OnTimer for when the Keep Alive or the authentication may run out, or a pause
-// ends.
+// armTimer schedules OnTimer for when the Keep Alive or the authentication may run out, a pause
+// ends, or a PINGRESP is due.
 func (c *conn) armTimer() {
 	now := c.nc.Now()
 	var wait time.Duration
 	if c.keepAlive > 0 {
 		wait = max(c.heard+c.keepAlive-now, 1)
 	}
-	for _, at := range [...]time.Duration{c.rights().Expires(), c.pace().Until()} {
+	for _, at := range [...]time.Duration{c.rights().Expires(), c.pace().Until(), c.pingDeadline()} {
 		if at != 0 && (wait == 0 || at-now < wait) {
 			wait = max(at-now, 1)
 		}

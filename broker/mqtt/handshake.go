@@ -116,7 +116,7 @@ func (c *conn) onConnected(r broker.Connected, answer *packet.ConnAck) {
 	}
 	c.put(connAck)
 	count(&c.ls.srv.stats.connects)
-	c.state = connected
+	c.state, c.unflushed = connected, c.ls.sharded // for an earlier connection
 	if p := login.NewPace(c.session); p != nil {
 		c.setPace(p)
 	}

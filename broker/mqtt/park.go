@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"errors"
+
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 )
@@ -29,13 +31,16 @@ type parking struct {
 	parked    []byte // packets; those before parkedAt have been processed
 	parkedAt  int
 	final     bool // the last parked packet is DISCONNECT
+	pubRels   bool // a PUBREL has been parked, so later ones must be, too
 }
 
 // overtakes reports whether packets of type t need not wait behind parked publishes.
-func overtakes(t packet.Type) bool {
+func (c *conn) overtakes(t packet.Type) bool {
 	switch t {
-	case packet.TypePubAck, packet.TypePubRec, packet.TypePubRel, packet.TypePubComp, packet.TypePingReq:
+	case packet.TypePubAck, packet.TypePubRec, packet.TypePubComp, packet.TypePingReq:
 		return true
+	case packet.TypePubRel:
+		return !c.acks.pubRels
 	}
 	return false
 }
@@ -77,7 +82,7 @@ func (c *conn) park(f packet.Frame, raw []byte) {
 		q.parkedAt = 0
 	}
 	q.parked = append(q.parked, raw...)
-	q.final = f.Type == packet.TypeDisconnect
+	q.final, q.pubRels = f.Type == packet.TypeDisconnect, q.pubRels || f.Type == packet.TypePubRel
 	if q.final && c.takeLeave(f) == nil && c.graceful { // a malformed one is refused later, in its turn
 		c.session.DropWill(c.epoch)
 	}
@@ -123,7 +128,7 @@ func (c *conn) hear() {
 // all answers that are due are sent and the output is written, so most of the parked packets need
 // not wait again.
 func (c *conn) release() {
-	if q := c.acks; q != nil && q.holding && !q.releasing && !c.slowed() && c.littleWaits() {
+	if q := c.acks; q != nil && q.holding && !q.releasing && !c.slowed() && q.unfinished(q.awaits) == 0 && c.littleWaits() {
 		q.releasing = true
 		c.nc.Loop().Post((*unparkTask)(c))
 	}
@@ -141,13 +146,17 @@ func (c *conn) unpark() {
 		return
 	}
 	q.releasing = false
-	q.holding = false
+	q.holding, q.awaits = false, 0
 	var share netloop.Share
 	for q.parkedAt < len(q.parked) && !q.holding && c.state == connected {
 		f, n, err := packet.ReadFrame(q.parked[q.parkedAt:], 0)
 		if err == nil {
 			q.parkedAt += n
 			err = c.handle(f)
+		}
+		if errors.Is(err, errLater) {
+			q.parkedAt -= n
+			break
 		}
 		if err != nil {
 			c.fail(err)
@@ -164,13 +173,11 @@ func (c *conn) unpark() {
 		return
 	}
 	if q.parkedAt == len(q.parked) {
-		q.parked, q.parkedAt = q.parked[:0], 0
+		q.parked, q.parkedAt, q.pubRels = q.parked[:0], 0, false
 		if cap(q.parked) > 2*maxParked {
 			q.parked = nil
 		}
-		if q.len() == 0 && !q.holding {
-			c.acks = nil
-		}
+		c.proceed()
 	}
 	if most, _ := c.parkedBounds(); !q.final && len(q.parked)-q.parkedAt <= most/2 {
 		c.hear()

@@ -37,6 +37,7 @@ type loopState struct {
 	srv     *Server
 	loop    *netloop.Loop
 	scratch *broker.Scratch
+	sharded bool // the Broker is a shard of a cluster
 	in      packet.Publish
 	msg     broker.Message
 	pub     broker.Publish
@@ -66,7 +67,9 @@ func NewServer(cfg Config, e *netloop.Engine) *Server {
 		Logins: srv.cfg.Logins, Blocks: srv.cfg.Authenticator != nil || len(srv.cfg.Enhanced) > 0,
 	})
 	for _, l := range e.Loops() {
-		srv.loops = append(srv.loops, &loopState{srv: srv, loop: l, scratch: srv.broker.NewScratch(l), front: login.Checker{Front: srv.front}})
+		srv.loops = append(srv.loops, &loopState{
+			srv: srv, loop: l, scratch: srv.broker.NewScratch(l), sharded: srv.broker.Sharded(), front: login.Checker{Front: srv.front},
+		})
 	}
 	srv.methods = make(map[string]broker.EnhancedAuthenticator, len(srv.cfg.Enhanced))
 	for _, m := range srv.cfg.Enhanced {

@@ -60,6 +60,9 @@ func (c *conn) onSubscribe(f packet.Frame) error {
 		errs = errs[1:]
 	}
 	if pending && !done.early() {
+		if done.counted = c.ls.sharded; done.counted {
+			c.queue().subscribes++
+		}
 		return nil
 	}
 	return done.give()
@@ -72,7 +75,9 @@ func (c *conn) putAnswer(b []byte) error {
 	if len(b) == 0 {
 		return codedError(packet.PacketTooLarge, "answer", errAnswerTooLarge)
 	}
-	c.put(b)
+	if c.session.OwnedBy(c.epoch) { // see beginAnswer
+		c.put(b)
+	}
 	return nil
 }
 

@@ -128,3 +128,14 @@ func resume[V any](it *btree.IterG[retained[V]], filter, after string) bool {
 	}
 	return ok
 }
+
+// Compare returns -1, 0 or 1 as Topic Name a comes before b in a [Retained], is equal to it, or comes after it.
+func Compare(a, b string) int {
+	switch {
+	case a == b:
+		return 0
+	case topicLess(a, b):
+		return -1
+	}
+	return 1
+}

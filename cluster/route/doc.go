@@ -42,8 +42,9 @@
 //	 7 gone   ←  shard: it is no longer served here
 //	 8 have   →  shard, term, number of the last change, the shards that the node leads
 //	 9 parcel →  head, flags, hops, ticket, slot, App, message, count × (shard, term, flags, count × group)
-//	10 query  →  head, shard, term, App, Topic Filter, except, after
-//	11 answer ←  shard that asked, id, shard that answers, broker.Result; to a query: more, after, count × message
+//	10 query  →  head, shard, term, App, Topic Filter, except, after; from version 2: bytes, flags
+//	11 answer ←  shard that asked, id, shard that answers, broker.Result; to a query: more, after, count × message;
+//	             from version 2: the shards that have lately retained these (a bit each)
 //
 // A head is the shard that sends, its term, and an id, which is 0 if no answer is wanted. A message is flags,
 // 1 + the ms left to live or 0, time of publication, Topic Name, publisher, ID, properties and payload.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
-	"github.com/holdfast-mqtt/holdfast/broker/topic"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
@@ -127,14 +126,12 @@ func (rc *receiver) take(kind byte, f *fields) error {
 		*got = received{}
 	case frameQuery:
 		from, in := f.sender(shards), r.intakeOf(f.below(shards), f.number())
-		q := broker.RetainedQuery{App: f.text(), TopicFilter: f.text(), Except: f.text(), After: f.text()}
-		if q.App == "" || topic.ValidateFilter(q.TopicFilter) != nil {
-			f.fail()
+		q, flush := f.query()
+		if in == nil || f.err != nil {
+			break
 		}
-		if answer := (&reply{intake: in, via: rc.via, to: from}); in != nil && f.err == nil {
-			in.use(func(b *broker.Broker) {
-				b.ReadRetained(q, func(page broker.RetainedPage, err error) { answer.send(resultOf(err), &page) })
-			})
+		if p := r.ports[in.tenure.Shard].Load(); p != nil && &p.intake == in {
+			p.serve(q, flush, &reply{intake: in, via: rc.via, to: from})
 		}
 	}
 	return f.err

@@ -29,6 +29,8 @@ type intake struct {
 	closed atomic.Bool
 	work   sync.WaitGroup
 
+	sources sources
+
 	using  sync.RWMutex   // read-locked while the Broker is called
 	broker *broker.Broker // nil before open and after close
 
@@ -156,6 +158,9 @@ func (in *intake) accept(b *broker.Broker, l *inlet, r *received, note *broker.N
 		App: l.app, Message: &l.message, FromClient: r.flags&parcelFromClient != 0, Hops: r.hops, Retain: r.flags&parcelRetain != 0,
 		Subscribers: r.address&addressSubscribers != 0, Groups: r.groups, Note: note, Will: r.flags&parcelWill != 0,
 	}
+	if l.arrival.Retain {
+		in.sources.add(r.message.TopicName, r.from.shard)
+	}
 	if r.from.id != 0 {
 		l.arrival.Deferrer = &l.reply
 	}
@@ -229,7 +234,7 @@ func (r *reply) send(result broker.Result, page *broker.RetainedPage) {
 	}
 	b := appendNumbers(r.via.begin(frameAnswer), uint64(r.to.shard), r.to.id, uint64(in.tenure.Shard), uint64(result))
 	if page != nil {
-		b = appendPage(b, page)
+		b = appendNumbers(appendPage(b, page), uint64(in.sources.of(page.Messages)))
 	}
 	r.via.end(b)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
+	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
 // Flags of a message.
@@ -55,7 +56,7 @@ func appendPage(b []byte, page *broker.RetainedPage) []byte {
 // maxPage bounds the messages in the answer to a query.
 const maxPage = 4096
 
-// page decodes the answer to q, into memory of its own.
+// page decodes the answer to q, into memory of its own. Its Cursor holds the shards that must be asked to flush.
 func (f *fields) page(q broker.RetainedQuery) broker.RetainedPage {
 	page := broker.RetainedPage{More: f.number() != 0, Next: q}
 	page.Next.After = f.text()
@@ -68,6 +69,9 @@ func (f *fields) page(q broker.RetainedQuery) broker.RetainedPage {
 		m.Publisher = ""
 		m.Borrow()
 		page.Messages = append(page.Messages, m.Keep())
+	}
+	if len(f.b) > 0 { // version 2
+		page.Next.Cursor = shard.Set(f.number())
 	}
 	return page
 }

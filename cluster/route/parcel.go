@@ -39,13 +39,6 @@ type parcel struct {
 	account uint16 // its place in outbox.accounts
 }
 
-// query asks one shard for retained messages.
-type query struct {
-	broker.RetainedQuery
-	page broker.RetainedPage
-	done func(broker.RetainedPage, error)
-}
-
 // parcelOverhead is about how many bytes of RAM a parcel takes beside its message.
 const parcelOverhead = 448
 
@@ -80,7 +73,7 @@ func (o *outbox) write(via sink, p *parcel, to shard.Set) {
 	head := [...]uint64{uint64(o.shard), o.term, flagIf(!p.fleeting(), p.id)}
 	if q := p.query; q != nil {
 		b := appendNumbers(appendNumbers(via.begin(frameQuery), head[:]...), uint64(q.Shard), o.lanes[q.Shard].term)
-		via.end(appendText(b, q.App, q.TopicFilter, q.Except, q.After))
+		via.end(q.append(b))
 		return
 	}
 	f := p.forward

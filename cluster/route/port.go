@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,8 +14,6 @@ import (
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
 
-var errUnreachable = errors.New("a shard of the cluster is out of reach")
-
 // Port connects the Broker of one Tenure with all shards. It is safe for concurrent use.
 //
 // Lock order: Router.roster → sending → Router.mu → wire; Session → routes → wire.
@@ -24,6 +21,8 @@ type Port struct {
 	router *Router
 	tenure shard.Tenure
 	intake intake
+
+	retaining retaining
 
 	sending sync.Mutex
 	out     dispatcher
@@ -123,10 +122,13 @@ func (p *Port) dispatch(f func(*dispatcher)) {
 	}
 	for _, done := range toTell {
 		if done.query != nil {
-			p.answered(done.query, done.refusal)
-		} else {
-			done.forward.Done(done.result(), uint64(done.reached&(done.subscribers|shard.Set(done.forward.Skip))))
+			done.query.round.answered(done.query, done.refusal)
+			continue
 		}
+		if done.forward.Retain {
+			p.retaining.end(done.forward)
+		}
+		done.forward.Done(done.result(), uint64(done.reached&(done.subscribers|shard.Set(done.forward.Skip))))
 	}
 }
 
@@ -183,7 +185,12 @@ func (p *Port) IsHome(clientID string) bool {
 }
 
 // Forward implements broker.Router.
-func (p *Port) Forward(f *broker.Forward) { p.dispatch(func(d *dispatcher) { d.forward(f) }) }
+func (p *Port) Forward(f *broker.Forward) {
+	if f.Retain {
+		p.retaining.begin(f)
+	}
+	p.dispatch(func(d *dispatcher) { d.forward(f) })
+}
 
 // Subscribed implements broker.Router.
 func (p *Port) Subscribed(app, filter string, change int) {
@@ -208,48 +215,5 @@ func (p *Port) Announce(c broker.Commit) {
 	p.routes.Unlock()
 	if !waits {
 		c.Committed(err)
-	}
-}
-
-// Retained implements broker.Router.
-func (p *Port) Retained(q broker.RetainedQuery, done func(broker.RetainedPage, error)) {
-	if topic.ValidateFilter(q.TopicFilter) != nil { // the other node would end the link
-		done(broker.RetainedPage{}, nil)
-		return
-	}
-	if !strings.ContainsAny(q.TopicFilter, "+#") {
-		q.Shard = shard.OfTopic(q.TopicFilter, p.router.cfg.Shards)
-	}
-	p.Announce(asking{p, &query{RetainedQuery: q, done: done}})
-}
-
-// asking sends a query when routes are announced.
-type asking struct {
-	port  *Port
-	query *query
-}
-
-func (a asking) Committed(err error) {
-	if err != nil {
-		a.query.done(broker.RetainedPage{}, err)
-		return
-	}
-	a.port.dispatch(func(d *dispatcher) { d.ask(a.query) })
-}
-
-// answered passes on the answer to a query, or asks on if it is empty.
-func (p *Port) answered(q *query, r broker.Result) {
-	page := q.page
-	if !page.More && strings.ContainsAny(q.TopicFilter, "+#") && q.Shard+1 < p.router.cfg.Shards {
-		page.More, page.Next.Shard, page.Next.After = true, q.Shard+1, ""
-	}
-	switch {
-	case !r.OK():
-		q.done(broker.RetainedPage{}, errUnreachable)
-	case page.More && len(page.Messages) == 0 && page.Next.Shard > q.Shard:
-		q.RetainedQuery = page.Next
-		p.dispatch(func(d *dispatcher) { d.ask(q) })
-	default:
-		q.done(page, nil)
 	}
 }
