@@ -126,8 +126,22 @@ func (s *Session) releaseWaiting(sc *Scratch) {
 			return
 		}
 		s.refuse(s.popWaiting(), QuotaExceeded) // mail for which there is no space
+		s.refuseWaitingMail()
 	}
 	s.relax()
+}
+
+// refuseWaitingMail refuses the waiting messages that are addressed to the Session. They are behind one that was
+// refused. A smaller one might fit, and would overtake its repetition.
+func (s *Session) refuseWaitingMail() {
+	waiting := &s.backlog.waiting
+	for range waiting.Len() {
+		if it := waiting.At(0); it.addressed && !it.op.unsettled.Load() {
+			s.refuse(s.popWaiting(), QuotaExceeded)
+		} else {
+			waiting.Push(waiting.Pop())
+		}
+	}
 }
 
 // refuseWaiting refuses all publishes that wait for the Session, since nobody knows when it will take
