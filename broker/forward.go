@@ -16,6 +16,8 @@ type Forward struct {
 	Sender string
 	// FromClient means that a connected client has published it. Message.Publisher names the client.
 	FromClient bool
+	// Pipeline is as in Publish.
+	Pipeline Pipeline
 	// Attended means that somebody waits for the result, and can send the message again.
 	Attended bool
 	// Will means that it is a Will: it goes to whoever takes it, and each shard offers it to the others again.
@@ -70,7 +72,7 @@ func (p *publishing) forward() Result {
 	a, b, m := p.App, p.App.broker, p.Message
 	f := &Forward{App: a.name, Sender: p.willOf, Attended: p.attended, Will: p.attempt > 0, app: a, session: p.Session}
 	if p.Session != nil {
-		m.Publisher, f.Sender, f.FromClient = p.Session.clientID, p.Session.clientID, true
+		m.Publisher, f.Sender, f.FromClient, f.Pipeline = p.Session.clientID, p.Session.clientID, true, p.Pipeline
 	}
 	f.Message = m.Keep()
 	name := f.Message.TopicName
@@ -177,6 +179,8 @@ func (f *Forward) Done(r Result, reached uint64) {
 		return
 	case f.Group != "" && r.OK():
 		r = Accepted // the message may have had other subscribers
+	case f.Group != "":
+		op.lack(f.Group)
 	case r.OK() && f.box != 0 && f.session.epoch.Load() != 0: // else the Session has ended
 		op.left.Add(1)
 		b.store.AddReceipt(f.box, f.id, op)

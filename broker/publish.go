@@ -57,6 +57,8 @@ type Publish struct {
 	PacketID PacketID
 	Dup      bool // the client may have sent the message before
 	Bridge   bool // for hooks, as in Publication
+	// Pipeline matters only in a cluster.
+	Pipeline Pipeline
 	// Local keeps the message in this shard of a cluster, for a caller that publishes it in each.
 	Local bool
 	// Note keeps a message of the server from being taken twice if the caller repeats it at the next leader. It needs a

@@ -172,7 +172,7 @@ func (d *dispatcher) begin(e *errand) {
 		e.recall(d.found.groups, len(d.lanes))
 	} else {
 		e.groups = d.turns.choose(d.found.groups, f, d.shard)
-		if f.Message.QoS == 2 {
+		if f.Message.QoS == 2 || f.Slot != 0 {
 			e.ticket = ticketMark | rand.Uint64N(ticketMark)
 		}
 	}
