@@ -29,6 +29,9 @@ var (
 	errLost    = errors.New("the files of the copy are gone; the cluster makes a new one")
 )
 
+// lost returns errLost for the directory of a group.
+func lost(dir string) error { return fmt.Errorf("%s: %w", filepath.Join(dir, markFile), errLost) }
+
 // record is the content of DATA/cluster/node.json.
 type record struct {
 	Format int                      `json:"format"`
@@ -155,7 +158,7 @@ func (d *directory) prepare(group int, id placement.CopyID) error {
 	dir, before := d.groupDir(group), d.Copies[group]
 	if before == id {
 		if _, err := os.Stat(filepath.Join(dir, markFile)); id != "" && errors.Is(err, fs.ErrNotExist) {
-			return errLost
+			return lost(dir)
 		}
 		return nil
 	}

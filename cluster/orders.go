@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/placement"
+	"github.com/holdfast-mqtt/holdfast/cluster/replica"
 )
 
 var errStaleOrder = errors.New("the order does not apply")
@@ -25,10 +26,13 @@ func (c *Cluster) report() placement.Report {
 
 func (lc *localCopy) reportLocked() placement.Copy {
 	if lc.group == nil {
-		lost := errors.Is(lc.err, errLost)
+		lost := errors.Is(lc.err, errLost) || errors.Is(lc.err, replica.ErrDamaged)
 		return placement.Copy{ID: lc.id, Lost: lost, Unfit: !lost, Stopped: !lost}
 	}
 	s := lc.group.Status()
+	if s.Damaged {
+		return placement.Copy{ID: lc.id, Lost: true}
+	}
 	r := placement.Copy{ID: lc.id, Unfit: s.Trouble != "", Stopped: s.Stopped, Term: s.Term, Applied: s.Applied, Leads: s.Serving}
 	if _, meta := lc.group.(*metaGroup); !meta { // the planner verifies its own leadership
 		holds := lc.holds.Load()

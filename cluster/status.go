@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -56,7 +57,7 @@ func (c *Cluster) localStatus() overview.Local {
 			o.Trouble = lc.err.Error()
 		} else if lc != nil && !lc.leaving.Load() {
 			s := lc.group.Status()
-			o.Trouble, o.Refused, o.LastSync = s.Trouble, s.Refused, s.LastSync.UTC().Truncate(time.Millisecond)
+			o.Trouble, o.Refused, o.LastSync = cmp.Or(s.Trouble, s.Differs), s.Refused, s.LastSync.UTC().Truncate(time.Millisecond)
 			o.Loading, o.LoadTime = s.Loading, s.LoadTime
 			for _, m := range s.Members {
 				if m.Reachable && m.CaughtUp {

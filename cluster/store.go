@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/holdfast-mqtt/holdfast/cluster/replica"
 	"github.com/holdfast-mqtt/holdfast/storage/badger"
@@ -27,6 +28,45 @@ func (c *Cluster) Backup(ctx context.Context, w io.Writer) error {
 // EachCopy calls f for this node's copies of shards, until it fails.
 func (c *Cluster) EachCopy(ctx context.Context, f replica.CopyFunc) error {
 	return c.host.EachCopy(ctx, f)
+}
+
+// Check verifies this node's replicas, calls f for those of shards, and compares them with those of other nodes.
+// It calls fault for each one that is damaged or differs.
+func (c *Cluster) Check(ctx context.Context, f replica.CopyFunc, fault func(error)) error {
+	return checkGroups(c.cfg.Shards, fault, func(g int) ([]error, error) {
+		lc := c.copies[g].Load()
+		if lc == nil {
+			return nil, nil
+		}
+		switch group := lc.group.(type) {
+		case *replica.Group:
+			return group.Check(ctx, f)
+		case *metaGroup:
+			return nil, group.Verify()
+		}
+		return nil, lc.err
+	})
+}
+
+// checkGroups calls check for each shard and for the meta group, until it fails for another reason than damage.
+func checkGroups(shards int, fault func(error), check func(g int) (faults []error, err error)) error {
+	for g := range shards + 1 {
+		faults, err := check(g)
+		if errors.Is(err, replica.ErrDamaged) || errors.Is(err, errLost) {
+			faults, err = append(faults, err), nil
+		}
+		name := fmt.Sprint("shard ", g)
+		if g == shards {
+			name = "meta group"
+		}
+		for _, f := range faults {
+			fault(fmt.Errorf("%s: %w", name, f))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
 }
 
 // StoreStats returns the sum over this node's copies of shards.
@@ -78,6 +118,23 @@ func OpenStopped(o badger.Options) (s *Stopped, err error) {
 // Backup writes all that the node has to w; see replica.Stopped.Backup.
 func (s *Stopped) Backup(ctx context.Context, w io.Writer) error {
 	return s.Stopped.Backup(ctx, w, s.values)
+}
+
+// Check is like Cluster.Check, without the comparison.
+func (s *Stopped) Check(ctx context.Context, f replica.CopyFunc, fault func(error)) error {
+	s.dir.shards = s.Shards
+	return checkGroups(s.Shards, fault, func(g int) ([]error, error) {
+		dir := s.dir.groupDir(g)
+		switch {
+		case s.dir.Copies[g] != "" && !exists(filepath.Join(dir, markFile)):
+			return nil, lost(dir)
+		case g < s.Shards:
+			return s.Stopped.Check(ctx, g, f)
+		case exists(dir):
+			return nil, replica.CheckRaft(dir)
+		}
+		return nil, nil
+	})
 }
 
 // Close unlocks the directory.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -22,10 +23,24 @@ type checkpoint struct {
 	Term         uint64        `json:"term"`
 	Members      []raft.Server `json:"members"`
 	MembersIndex uint64        `json:"members_index"`
+
+	// Earlier releases have written neither.
+	Transaction uint64 `json:"transaction,omitempty"` // see badger.Copy.Synced
+	Sum         uint32 `json:"sum,omitempty"`         // see sum
+}
+
+// sum returns a CRC-32C of the other fields.
+func (c *checkpoint) sum() uint32 {
+	b := fmt.Append(nil, c.Index, c.Term, c.MembersIndex, c.Transaction)
+	for _, s := range c.Members {
+		b = fmt.Appendf(b, " %d %s %s", s.Suffrage, s.ID, s.Address)
+	}
+	return crc32.Checksum(b, castagnoli)
 }
 
 // write replaces the checkpoint in a directory.
 func (c *checkpoint) write(dir string) error {
+	c.Sum = c.sum()
 	b, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -51,21 +66,29 @@ func moveSafely(from, to string) error {
 // checkpoints is the raft.SnapshotStore of a shard. Its snapshots have no contents, so making one costs
 // the same however much is stored.
 type checkpoints struct {
-	dir  string
-	last atomic.Pointer[checkpoint] // its Index is 0 if there is none
+	dir    string
+	synced func() uint64              // of the Copy
+	last   atomic.Pointer[checkpoint] // its Index is 0 if there is none
 }
 
 // readCheckpoint returns the checkpoint in a directory. Its Index is 0 if there is none.
 func readCheckpoint(dir string) (*checkpoint, error) {
-	c := new(checkpoint)
-	b, err := os.ReadFile(filepath.Join(dir, checkpointFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return c, nil
-	} else if err != nil {
-		return nil, err
-	}
-	if err := json.Unmarshal(b, c); err != nil {
-		return nil, fmt.Errorf("%w: %s in %s: %w", errDamaged, checkpointFile, dir, err)
+	c, path := new(checkpoint), filepath.Join(dir, checkpointFile)
+	err := reading(path, func() error {
+		b, err := os.ReadFile(path)
+		if errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		if err == nil {
+			err = json.Unmarshal(b, c)
+		}
+		if err == nil && (c.Sum != 0 || c.Transaction != 0) && c.Sum != c.sum() {
+			err = errors.New("it has a wrong checksum")
+		}
+		return err
+	})
+	if err != nil {
+		return new(checkpoint), err
 	}
 	return c, nil
 }
@@ -75,6 +98,16 @@ func (s *checkpoints) open(dir string) error {
 	s.dir = dir
 	s.last.Store(c)
 	return err
+}
+
+// replace writes a new checkpoint. The Copy must have been synced.
+func (s *checkpoints) replace(c checkpoint) error {
+	c.Transaction = s.synced()
+	if err := c.write(s.dir); err != nil {
+		return err
+	}
+	s.last.Store(&c)
+	return nil
 }
 
 func (s *checkpoints) index() uint64 { return s.last.Load().Index }
@@ -112,13 +145,7 @@ type checkpointSink struct {
 }
 
 // Close implements raft.SnapshotSink.
-func (s *checkpointSink) Close() error {
-	if err := s.next.write(s.to.dir); err != nil {
-		return err
-	}
-	s.to.last.Store(&s.next)
-	return nil
-}
+func (s *checkpointSink) Close() error { return s.to.replace(s.next) }
 
 // Sizes of a shard's log, in segments.
 const (

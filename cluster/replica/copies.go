@@ -10,11 +10,11 @@ import (
 // CopyFunc reads the copy of shard n. It must return when ctx ends.
 type CopyFunc func(ctx context.Context, n int, c *badger.Copy) error
 
-// EachCopy calls f for the node's copies, one after the other, until it fails.
+// EachCopy calls f for the node's copies, one after the other, until it fails. It leaves out damaged ones.
 func (h *Host) EachCopy(ctx context.Context, f CopyFunc) error {
 	for _, g := range h.all() {
 		m := g.member.Load()
-		if err := m.use(ctx, func(ctx context.Context) error { return f(ctx, g.shard, m.data) }); err != nil {
+		if err := m.use(ctx, func(ctx context.Context) error { return f(ctx, g.shard, m.data) }); err != nil && g.damage(m) == nil {
 			return fmt.Errorf("shard %d: %w", g.shard, err)
 		}
 	}

@@ -28,12 +28,14 @@ type Group struct {
 	closed  chan struct{}
 
 	member                      atomic.Pointer[member] // the last one, which may have ended
+	reopening                   atomic.Pointer[error]  // the damage that has kept the next member from opening
 	err                         error                  // of closing the files; set before closed is closed
 	refused, tenures, snapshots atomic.Uint64
 }
 
 // Open opens the copy of shard n in dir, or makes an empty one. That waits for Bootstrap, or for a leader
 // to add it. serve is called for each Tenure, one call at a time. The caller must close the Group.
+// The error may wrap ErrDamaged.
 //
 // id is the node's name, a slash, and something that is new whenever dir has been empty.
 func (h *Host) Open(n int, id, dir string, serve shard.ServeFunc) (*Group, error) {
@@ -74,7 +76,10 @@ func (g *Group) reopen(err error) (m *member) {
 		case errors.Is(err, errReplaced):
 			continue
 		case errors.Is(err, errClosed):
-		case errors.Is(err, syscall.EIO), errors.Is(err, errDamaged), errors.Is(err, badger.ErrLayout):
+		case errors.Is(err, ErrDamaged):
+			g.reopening.Store(new(err))
+			<-g.closing.Done()
+		case errors.Is(err, syscall.EIO), errors.Is(err, badger.ErrLayout):
 			// After EIO, the kernel may show data that the disk does not have.
 			g.log.Error("copy of a shard has failed, it stays closed until the next start", "dir", g.dir, "error", err)
 			<-g.closing.Done()
@@ -89,9 +94,23 @@ func (g *Group) reopen(err error) (m *member) {
 	return m
 }
 
+// damage returns ErrDamaged if m, or an attempt to open its successor, has ended with that.
+func (g *Group) damage(m *member) error {
+	if err := m.Err(); errors.Is(err, ErrDamaged) {
+		return err
+	}
+	if err := g.reopening.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // Bootstrap is like Raft.Bootstrap. A copy from Restore must be the only voter.
 func (g *Group) Bootstrap(voters []string) error {
 	m := g.member.Load()
+	if g.damage(m) != nil {
+		return nil
+	}
 	if m.restored() {
 		return m.found(voters)
 	}

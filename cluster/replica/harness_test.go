@@ -80,6 +80,11 @@ const (
 )
 
 func (n *testNode) start() *testNode {
+	must(n.c.t, n.open())
+	return n
+}
+
+func (n *testNode) open() (err error) {
 	n.host = NewHost(Config{
 		Network: n, Timeout: n.c.timeout, CopyRate: testRate, segment: n.c.segment,
 		Logger:  slog.New(slog.NewTextHandler(n.c.t.Output(), nil)).With("node", n.name),
@@ -98,11 +103,11 @@ func (n *testNode) start() *testNode {
 		},
 	})
 	for i := range n.groups {
-		g, err := n.host.Open(i, n.id, ShardDir(n.dir, i), n.serve)
-		must(n.c.t, err)
-		n.groups[i] = g
+		if n.groups[i], err = n.host.Open(i, n.id, ShardDir(n.dir, i), n.serve); err != nil {
+			return err
+		}
 	}
-	return n
+	return nil
 }
 
 // kill stops the node without a hand-over or a checkpoint.

@@ -7,10 +7,12 @@
 // The directory of a shard contains:
 //
 //	log/                    Raft's log, term and vote (raft-wal)
+//	log/synced              what the log must contain; see recordFile
 //	data/                   a badger.Copy
 //	data/checkpoint.json    up to which entry data/ is safe on disk, and the members at that time
 //	incoming/               a snapshot that is arriving; deleted at the start
 //	next/                   a snapshot that has arrived; it replaces data/ at the start
+//	DAMAGED                 why the replica takes no part any more
 //
 // wire.go describes the messages between nodes, and entry.go the entries of the log.
 package replica
@@ -48,7 +50,6 @@ var (
 	errClocksSet  = errors.New("clocks have been set forward, or this node's is slow")
 	errSuspended  = errors.New("the machine has been suspended")
 	errClosed     = errors.New("this copy is closed")
-	errDamaged    = errors.New("the copy is damaged")
 )
 
 // Config describes a node to its groups.
@@ -82,7 +83,7 @@ type Host struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	malformed atomic.Uint64
+	malformed, damaged atomic.Uint64
 
 	mu      sync.Mutex
 	groups  map[int]*Group
@@ -106,6 +107,8 @@ func NewHost(c Config) *Host {
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	l := c.Network.Listen(backupService)
 	h.running.Go(func() { accept(h.ctx, l, 2*shard.Max, h.cfg.patience(), h.serveBackup) })
+	sums := c.Network.Listen(checksumService)
+	h.running.Go(func() { accept(h.ctx, sums, 2*shard.Max, h.cfg.patience(), h.serveChecksums) })
 	return h
 }
 

@@ -54,7 +54,7 @@ func (m *member) hold(term uint64) *handOver {
 	guarding.Go(t.guard)
 	defer guarding.Wait()
 	defer t.End(errHandedOver)
-	begin, err := m.machine.propose(t.ctx, commandBegin, term, nil)
+	begin, err := m.machine.propose(t.ctx, header{command: commandBegin, term: term}, nil)
 	if err != nil {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (m *member) hold(term uint64) *handOver {
 	t.End(errHandedOver)
 	ctx, cancel := context.WithTimeout(m.ctx, m.cfg.Timeout)
 	defer cancel()
-	_, _ = m.machine.propose(ctx, commandEnd, term, nil) // without it, the next leader waits for the lease
+	_, _ = m.machine.propose(ctx, header{command: commandEnd, term: term}, nil) // without it, the next leader waits for the lease
 	if h == nil {
 		m.log.Error("shard can't be served here", "error", err)
 		pause(m.group.closing, m.cfg.Timeout) // the next leader may fare no better
@@ -103,6 +103,7 @@ func (m *member) serveTenure(t *tenure, number uint64) (h *handOver, err error) 
 		defer stop()
 		err = m.group.serve(ctx, shard.Tenure{Shard: m.group.shard, Term: number, Store: store, Holds: t.holds, Loaded: t.loaded})
 	})
+	serving.Go(func() { t.startComparisons(ctx) })
 	h = m.awaitHandOver(ctx, t, clock)
 	if m.offset(clock()) < 0 || m.cfg.wall().Sub(clock()) > maxSkew { // the others' clocks may have jumped since it last heard them
 		t.End(errClocksSet) // in good order it would store that its clients left long ago

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"sync/atomic"
 
@@ -30,8 +29,9 @@ type proposal struct {
 	committed chan struct{}
 
 	// Set when it is committed.
-	index  uint64
-	vacant bool // the command before it was commandEnd
+	index    uint64
+	vacant   bool     // the command before it was commandEnd
+	checksum *dataSum // to be computed, if it starts a comparison
 }
 
 var errTooLarge = errors.New("a batch of writes has more than 2 GiB")
@@ -40,8 +40,8 @@ var errTooLarge = errors.New("a batch of writes has more than 2 GiB")
 // committed, and is then applied like that of another node. Only one call may run at a time.
 //
 // It does not use Raft's futures, which can't be abandoned when a disk hangs.
-func (f *machine) propose(ctx context.Context, command, term uint64, data []byte) (*proposal, error) {
-	entries := entriesOf(command, term, data)
+func (f *machine) propose(ctx context.Context, h header, data []byte) (*proposal, error) {
+	entries := entriesOf(h, data)
 	if len(entries) > maxParts {
 		return nil, errTooLarge
 	}
@@ -77,7 +77,7 @@ func (f *machine) Apply(e *raft.Log) any {
 func (f *machine) apply(e *raft.Log) error {
 	h, err := headerOf(e)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errDamaged, err)
+		return damaged(f.m.entries.list.fileOf(e.Index), "%v", err)
 	}
 	parts := f.collect(h, e)
 	if parts == nil {
@@ -87,6 +87,9 @@ func (f *machine) apply(e *raft.Log) error {
 	f.vacant = h.command == commandEnd
 	if p := f.waiting.Load(); p != nil && p.last == &e.Extensions[0] && f.waiting.CompareAndSwap(p, nil) {
 		p.index, p.vacant = e.Index, vacant
+		if h.horizon != 0 {
+			p.checksum = f.m.checksums.add(e.Index)
+		}
 		close(p.committed)
 		return nil
 	}
@@ -94,6 +97,10 @@ func (f *machine) apply(e *raft.Log) error {
 		t.End(ErrNotLeader)
 	}
 	if h.command != commandBatch {
+		return nil
+	}
+	if h.horizon != 0 {
+		f.m.applyComparison(e.Index, h.horizon)
 		return nil
 	}
 	batch := parts[0]

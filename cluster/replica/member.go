@@ -22,6 +22,7 @@ type member struct {
 	data        *badger.Copy
 	machine     machine
 	checkpoints checkpoints
+	checksums   checksums
 	handOvers   chan handOver
 
 	serving   atomic.Pointer[tenure] // nil between Tenures
@@ -35,11 +36,15 @@ type member struct {
 func (g *Group) openMember() (*member, error) {
 	r, err := g.host.newRaft(shardName(g.shard), g.id, g.dir, g.log)
 	if err != nil {
+		g.host.noteDamage(g.log, g.dir, err)
 		return nil, err
 	}
 	m := &member{Raft: r, group: g, handOvers: make(chan handOver)}
 	r.shard, m.machine.m = m, m
+	m.checksums.starts = make(chan chan uint64)
+	m.checksums.postpone(0)
 	if err := m.open(); err != nil {
+		m.fail(err)
 		return nil, errors.Join(fmt.Errorf("shard %d: %w", g.shard, err), m.close())
 	}
 	m.running.Go(m.compact)
@@ -59,7 +64,11 @@ func (m *member) open() error {
 		return err
 	}
 	m.machine.applied.Store(m.checkpoints.index())
-	if m.data, err = badger.OpenCopy(context.Background(), o); err != nil {
+	if m.data, err = openData(context.Background(), o, m.checkpoints.last.Load()); err != nil {
+		return err
+	}
+	m.checkpoints.synced = m.data.Synced
+	if err := m.numberCheckpoint(); err != nil {
 		return err
 	}
 	if err := syncPath(m.group.dir); err != nil {
@@ -68,7 +77,35 @@ func (m *member) open() error {
 	if m.health().NoSpace { // before the first entry can arrive
 		m.troubles.Store(uint64(diskFull | noSpace))
 	}
-	return m.start(&m.machine, &m.checkpoints)
+	if err := m.start(&m.machine, &m.checkpoints); err != nil {
+		return err
+	}
+	return m.checkData()
+}
+
+// openData opens the Copy of a shard, and makes sure that it has all that its checkpoint covers. It may return
+// a Copy with ErrDamaged, which the caller must close.
+func openData(ctx context.Context, o badger.Options, safe *checkpoint) (c *badger.Copy, err error) {
+	err = reading(o.Dir, func() (err error) {
+		if c, err = badger.OpenCopy(ctx, o); err != nil {
+			return err
+		}
+		return c.Require(safe.Transaction)
+	})
+	return c, err
+}
+
+// numberCheckpoint adds the Copy's transaction to a checkpoint that has none. That comes from a snapshot, a
+// backup or an earlier release.
+func (m *member) numberCheckpoint() error {
+	c := *m.checkpoints.last.Load()
+	if c.Index == 0 || c.Transaction != 0 || m.health().NoSpace {
+		return nil
+	}
+	if err := m.data.Sync(); err != nil {
+		return err
+	}
+	return m.checkpoints.replace(c)
 }
 
 func (m *member) close() error {
@@ -148,6 +185,9 @@ func (m *member) health() badger.CopyHealth {
 
 func (m *member) examine() (t trouble) {
 	h := m.health()
+	if h.Damaged {
+		_ = m.checkData() // it ends the member
+	}
 	if h.Broken != nil {
 		m.fail(h.Broken)
 	}

@@ -25,6 +25,9 @@ const (
 // cachedEntries is how many of the newest entries are kept in memory.
 const cachedEntries = 24
 
+// keptSnapshots is how many snapshots a group keeps that is not a shard.
+const keptSnapshots = 2
+
 // Raft is a member of a Raft group, with its log and its connections. A server's address is its ID.
 type Raft struct {
 	*raft.Raft
@@ -34,12 +37,14 @@ type Raft struct {
 	cfg     *Config
 	id      raft.ServerID
 	name    string
+	dir     string
 	log     *slog.Logger
 	entries *diskLog
-	shard   *member         // nil unless the group is a shard
-	ctx     context.Context // ends when the Raft has failed or is closed; nothing is sent after that
-	fail    context.CancelCauseFunc
-	ready   chan struct{} // closed when Raft is set
+	shard   *member                 // nil unless the group is a shard
+	ctx     context.Context         // ends when the Raft has failed or is closed; nothing is sent after that
+	cancel  context.CancelCauseFunc // see fail
+	noted   sync.Once               // damage
+	ready   chan struct{}           // closed when Raft is set
 	running sync.WaitGroup
 
 	transport transport
@@ -50,17 +55,20 @@ type Raft struct {
 }
 
 // OpenRaft opens a group that is not a shard, with snapshots in files. id is as with Open. The caller
-// must close it.
+// must close it. The error may wrap ErrDamaged.
 func (h *Host) OpenRaft(name, id, dir string, fsm raft.FSM) (*Raft, error) {
-	r, err := h.newRaft(name, id, dir, h.cfg.Logger.With("shard", name))
+	log := h.cfg.Logger.With("shard", name)
+	r, err := h.newRaft(name, id, dir, log)
 	if err != nil {
+		h.noteDamage(log, dir, err)
 		return nil, err
 	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, libraryLog(r.log))
+	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, libraryLog(r.log))
 	if err == nil {
-		err = r.start(fsm, snapshots)
+		err = r.start(stoppingFSM{fsm, r}, snapshots)
 	}
 	if err != nil {
+		r.fail(err)
 		return nil, errors.Join(fmt.Errorf("open %s: %w", dir, err), r.Close())
 	}
 	return r, nil
@@ -68,14 +76,17 @@ func (h *Host) OpenRaft(name, id, dir string, fsm raft.FSM) (*Raft, error) {
 
 // newRaft opens the log.
 func (h *Host) newRaft(name, id, dir string, log *slog.Logger) (*Raft, error) {
-	r := &Raft{host: h, cfg: &h.cfg, id: raft.ServerID(id), name: name, log: log, ready: make(chan struct{})}
-	r.ctx, r.fail = context.WithCancelCause(context.Background())
+	if err := markedDamage(dir); err != nil {
+		return nil, err
+	}
+	r := &Raft{host: h, cfg: &h.cfg, id: raft.ServerID(id), name: name, dir: dir, log: log, ready: make(chan struct{})}
+	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	r.transport = transport{r: r, requests: make(chan raft.RPC), idle: make(map[raft.ServerID][]*conn)}
 	r.peers.byID = make(map[raft.ServerID]peer)
 	r.peers.promise(uint64(r.cfg.Timeout.Milliseconds())) // it may have promised that just before a crash
 	var err error
 	if r.entries, err = openLog(r, filepath.Join(dir, "log")); err != nil {
-		return nil, fmt.Errorf("open the log in %s: %w", dir, err)
+		return nil, fmt.Errorf("open the log: %w", err)
 	}
 	return r, nil
 }
@@ -92,17 +103,24 @@ func (r *Raft) start(fsm raft.FSM, snapshots raft.SnapshotStore) error {
 	if err := r.entries.follow(snapshots); err != nil {
 		return err
 	}
+	if err := r.verifySnapshot(); err != nil {
+		return err
+	}
 	cached, err := raft.NewLogCache(cachedEntries, r.entries)
 	if err != nil {
 		return err
 	}
 	if r.Raft, err = raft.NewRaft(c, fsm, cached, r.entries, snapshots, &r.transport); err != nil {
-		return err
+		return cmp.Or(r.Err(), err)
 	}
 	close(r.ready)
+	if err := r.Err(); err != nil {
+		return err
+	}
 	l := r.cfg.Network.Listen(r.service(r.id))
 	r.running.Go(func() { accept(r.ctx, l, 32, r.cfg.patience(), r.serve) })
 	r.running.Go(r.hurry)
+	r.running.Go(r.scrub)
 	return nil
 }
 
@@ -157,6 +175,9 @@ func (r *Raft) Close() error {
 		err = r.Shutdown().Error()
 	}
 	r.running.Wait()
+	if r.shard != nil {
+		r.shard.checksums.running.Wait() // last: the others start them
+	}
 	return errors.Join(err, r.entries.Close())
 }
 

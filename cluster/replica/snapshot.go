@@ -53,6 +53,9 @@ func (m *member) sendSnapshot(id raft.ServerID, q *raft.InstallSnapshotRequest, 
 	}
 	return m.transport.stream(ctx, id, q, a, func(w io.Writer) error {
 		err := m.data.Backup(ctx, w, nil)
+		if m.noteRead(err); m.Err() != nil {
+			return m.Err()
+		}
 		if _, better := m.successor(""); errors.Is(err, badger.ErrDamaged) && !better {
 			return nil // what is left is the best that the cluster has
 		}

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +27,8 @@ type Status struct {
 	LastSync  time.Time // when entries were last forced onto the disk; zero if none were since the start
 	Trouble   string    // what is wrong with the disk or the clock; "" if nothing is
 	Stopped   bool      // because of that it stores no entries
+	Damaged   bool      // it is Stopped for ever; see ErrDamaged
+	Differs   string    // says so if the replicas differ, and it is not known which is right
 	Members   []Member
 
 	Loading  bool          // it has a Tenure, but takes no clients yet
@@ -61,7 +65,11 @@ func (g *Group) Status() Status {
 	if at := m.entries.synced.Load(); at != 0 {
 		s.LastSync = time.Now().Add(time.Duration(at) - uptime())
 	}
-	if err := m.Err(); err != nil {
+	if text := m.checksums.differs.Load(); text != nil {
+		s.Differs = *text
+	}
+	if err := cmp.Or(g.damage(m), m.Err()); err != nil {
+		s.Damaged, s.Stopped = errors.Is(err, ErrDamaged), true
 		s.Role, s.Leader, s.Trouble = "stopped", "", err.Error()
 	} else if state == raft.Follower && !slices.Contains(m.voters(), m.id) {
 		s.Role = "learner"
@@ -74,7 +82,7 @@ func (g *Group) Status() Status {
 // because the library keeps the last one for that long, even if that is itself.
 func (r *Raft) Status() Status {
 	if err := r.disabled(); err != nil {
-		return Status{Trouble: err.Error(), Stopped: true}
+		return Status{Trouble: err.Error(), Stopped: true, Damaged: errors.Is(err, ErrDamaged)}
 	}
 	s := Status{Leader: string(r.Leader()), Term: r.CurrentTerm(), LastIndex: r.LastIndex(), Applied: r.AppliedIndex()}
 	s.Serving = r.leads(s.Term)
@@ -111,6 +119,7 @@ func (h *Host) Measure(set *metric.Set) {
 	tenures := set.Counter("shard_leaderships_total", "How often this node has begun to serve the shard.", "shard")
 	snapshots := set.Counter("shard_snapshots_total", "Whole copies of the shard that this node has received.", "shard")
 	set.Counter("shard_malformed_total", "Malformed replication messages from other nodes.").Count(h.malformed.Load())
+	set.Counter("shard_damaged_total", "Replicas that this node has given up, because they were damaged or differed from the others.").Count(h.damaged.Load())
 	one := map[bool]float64{true: 1}
 	for _, g := range h.all() {
 		s, n := g.Status(), strconv.Itoa(g.shard)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/metadb"
 
 	"github.com/holdfast-mqtt/holdfast/storage/badger"
 )
@@ -64,7 +68,10 @@ func (s Stopped) Backup(ctx context.Context, w io.Writer, shared map[string][]by
 		} else if err != nil {
 			return err
 		}
-		return eachBatch(ShardDir(s.Store.Dir, n), b.AddBatch)
+		if err = eachBatch(ShardDir(s.Store.Dir, n), c, b.AddBatch); errors.Is(err, ErrDamaged) {
+			damaged, err = fmt.Errorf("%w: %w", badger.ErrDamaged, err), nil
+		}
+		return err
 	})
 	if err != nil {
 		return errors.New(err.Error()) // not ErrDamaged, which would mean that the backup is usable
@@ -92,35 +99,97 @@ func Pipe(write func(io.Writer) error, read func(io.Reader) error) error {
 	return written
 }
 
-// eachBatch calls f for the batches behind the checkpoint in the directory of a shard.
-func eachBatch(dir string, f func(batch []byte) error) error {
+// Check verifies the replica of shard n, if the node has one, and calls f unless it can't be opened. It returns
+// the damage that it finds.
+func (s Stopped) Check(ctx context.Context, n int, f CopyFunc) (faults []error, err error) {
+	if !s.has(n) {
+		return nil, nil
+	}
+	dir, o := ShardDir(s.Store.Dir, n), s.Store
+	o.Dir = filepath.Join(dir, dataDir)
 	var safe checkpoints
-	if err := safe.open(filepath.Join(dir, dataDir)); err != nil {
+	note := func(found error) bool {
+		if errors.Is(found, ErrDamaged) {
+			faults = append(faults, found)
+		} else if found != nil {
+			err = errors.Join(err, found)
+		}
+		return found == nil
+	}
+	if note(installSnapshot(dir)) && note(safe.open(o.Dir)) {
+		note(checkLog(dir, &safe))
+		c, found := openData(ctx, o, safe.last.Load())
+		if note(found); c != nil {
+			err = errors.Join(err, f(ctx, n, c), c.Close())
+		}
+	}
+	return faults, err
+}
+
+// CheckRaft verifies the files of a group from OpenRaft that is not open. The error may wrap ErrDamaged.
+func CheckRaft(dir string) error {
+	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, hclog.NewNullLogger())
+	if err != nil {
 		return err
 	}
+	return checkLog(dir, snapshots)
+}
+
+// checkLog opens the log of a group as a start does, and closes it.
+func checkLog(dir string, snapshots raft.SnapshotStore) error {
 	h := &Host{cfg: Config{}.withDefaults()}
 	r, err := h.newRaft("", "", dir, h.cfg.Logger)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	if err := r.entries.follow(&safe); err != nil {
+	if err := r.entries.follow(snapshots); err != nil {
 		return err
 	}
-	last, err := r.entries.LastIndex()
-	if err == nil && last == 0 && safe.index() == 0 {
+	if _, shard := snapshots.(*checkpoints); shard {
+		return nil
+	}
+	return r.verifySnapshot()
+}
+
+// eachBatch calls f for the batches behind the checkpoint in the directory of a shard. If the replica is damaged,
+// it goes as far as it can, and returns ErrDamaged.
+func eachBatch(dir string, data *badger.Copy, f func(batch []byte) error) error {
+	var safe checkpoints
+	if err := safe.open(filepath.Join(dir, dataDir)); err != nil {
+		return err
+	}
+	found := checkLog(dir, &safe)
+	if d, ok := errors.AsType[*damageError](found); found != nil && (!ok || filepath.Base(d.file) == metadb.FileName) {
+		return found
+	}
+	var log *wal.WAL
+	if err := reading(dir, func() (err error) {
+		log, err = wal.Open(filepath.Join(dir, "log"), wal.WithSegmentSize(segmentBytes), wal.WithLogger(hclog.NewNullLogger()))
+		return err
+	}); err != nil {
+		return cmp.Or(found, err)
+	}
+	defer log.Close()
+	last, err := log.LastIndex()
+	if found == nil && err == nil && last == 0 && safe.index() == 0 {
 		return errors.New("this node has not got its data yet")
 	}
 	var commands machine
 	for i := safe.index() + 1; i <= last && err == nil; i++ {
-		var e raft.Log
-		if err = r.entries.GetLog(i, &e); err != nil || e.Type != raft.LogCommand {
-			continue
-		}
-		var about header
-		if about, err = headerOf(&e); err == nil {
-			err = f(bytes.Join(commands.collect(about, &e), nil)) // other commands have no data
+		var batch []byte
+		err = reading(dir, func() error {
+			var e raft.Log
+			if err := cmp.Or(log.GetLog(i, &e), verifyStored(&e, i)); err != nil || e.Type != raft.LogCommand {
+				return err
+			}
+			about, err := headerOf(&e)
+			batch = bytes.Join(commands.collect(about, &e), nil) // other commands have no data
+			return err
+		})
+		if err == nil {
+			err = f(batch)
 		}
 	}
-	return err
+	return cmp.Or(err, found, reading(safe.dir, func() error { return data.Require(safe.last.Load().Transaction) }))
 }

@@ -95,6 +95,9 @@ func (t *tenure) endLocked(why error) {
 
 // Err implements badger.CopyLog.
 func (t *tenure) Err() error {
+	if err := t.m.checkData(); err != nil {
+		t.End(err)
+	}
 	if t.holds() {
 		return nil
 	}
@@ -106,7 +109,11 @@ func (t *tenure) Full() bool { return t.full.Load() }
 
 // Append implements badger.CopyLog.
 func (t *tenure) Append(batch []byte) (uint64, error) {
-	p, err := t.m.machine.propose(t.ctx, commandBatch, t.term, batch)
+	if err := t.m.checkData(); err != nil { // the batch may rest on a wrong read
+		t.End(err)
+		return 0, err
+	}
+	p, err := t.m.machine.propose(t.ctx, header{command: commandBatch, term: t.term}, batch)
 	if err != nil {
 		t.End(err)
 		t.m.group.refused.Add(1)

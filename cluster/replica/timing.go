@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"time"
 )
@@ -36,6 +37,9 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// spread returns d or up to a quarter less, so that the shards of a node do not all work at once.
+func spread(d time.Duration) time.Duration { return d - rand.N(d/4) }
 
 // rate spreads bytes over time.
 type rate struct {

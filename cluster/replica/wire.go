@@ -147,6 +147,9 @@ func (c *codec) message(m any) {
 		m.Size = int64(size)
 		c.bytes(&m.Configuration, maxMembers)
 		c.bad = c.bad || !isConfiguration(m.Configuration) || m.LastLogTerm > m.Term
+	case *checksumAnswer:
+		c.numbers(&m.index, &m.sum)
+		c.flag(&m.pending)
 	case *raft.InstallSnapshotResponse:
 		c.term(&m.Term)
 		c.flag(&m.Success)

@@ -22,7 +22,7 @@ func snapshotOf(from string, term uint64, members []byte) []byte {
 }
 
 func FuzzRequest(f *testing.F) {
-	f.Add(appendOf("n1/1", 2, 3, entriesOf(commandBatch, 2, []byte("data"))[0]))
+	f.Add(appendOf("n1/1", 2, 3, entriesOf(header{command: commandBatch, term: 2}, []byte("data"))[0]))
 	f.Add(snapshotOf("n1/1", 2, raft.EncodeConfiguration(configurationOf([]string{"n1/1"}))))
 	f.Add(appendRequest(nil, kindVote, note{id: "n"}, &raft.RequestVoteRequest{Term: 1, LeadershipTransfer: true}))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -45,7 +45,7 @@ func TestPeerLies(t *testing.T) {
 		eventually(t, "all entries", func() bool { return m.LastIndex() == first.node.groups[0].Status().LastIndex })
 		term, last := m.CurrentTerm(), m.LastIndex()
 		framed := func(b []byte) []byte { return append([]byte{0, 0, 0, byte(len(b))}, b...) }
-		good := entriesOf(commandBatch, term, nil)[0]
+		good := entriesOf(header{command: commandBatch, term: term}, nil)[0]
 		whole, members := appendOf(liar.id, term, last, good), raft.EncodeConfiguration(configurationOf([]string{liar.id}))
 		for name, lie := range map[string][]byte{
 			"huge frame":         {0xff, 0xff, 0xff, 0xff},

@@ -11,6 +11,8 @@ import (
 const storeCheckNotes = `Everything is read, decoded and compared with its checksum. Keys are printed in hexadecimal, as in the log of a node.
 A node skips damaged data and delivers the rest. Restore a backup, or go on without the damaged data: then remove the
 directory 'damaged' in the data directory. "Unneeded" messages are left over from a crash; the next start removes them.
+In a cluster the Raft logs are read too, and with --api each shard is compared with its replicas on other nodes.
+A replica that is damaged or differs is rebuilt from the others.
 
 Examples:
   holdfast store check --data /var/lib/holdfast

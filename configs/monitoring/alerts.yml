@@ -18,7 +18,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "The store of {{ $labels.instance }} has errors: look at its log"}
       - alert: HoldfastDataDamaged
-        expr: holdfast_store_damaged > 0 or increase(holdfast_store_corrupt_total[1h]) > 0
+        expr: holdfast_store_damaged > 0 or increase(holdfast_store_corrupt_total[1h]) > 0 or increase(holdfast_shard_damaged_total[1h]) > 0
         labels: {severity: critical}
         annotations: {summary: "The disk has damaged what {{ $labels.instance }} has stored"}
       - alert: HoldfastOverloaded

@@ -19,6 +19,7 @@ import (
 type copies struct {
 	node interface {
 		EachCopy(context.Context, replica.CopyFunc) error
+		Check(context.Context, replica.CopyFunc, func(error)) error
 		Backup(context.Context, io.Writer) error
 	}
 }
@@ -74,7 +75,7 @@ func (c copies) Report(ctx context.Context, progress func(uint64)) (center.Store
 // Check implements center.Store.
 func (c copies) Check(ctx context.Context, progress func(uint64), fault func(center.StoreFault)) (all center.StoreCheck, err error) {
 	var sum badger.Usage
-	err = c.node.EachCopy(ctx, func(ctx context.Context, n int, data *badger.Copy) error {
+	err = c.node.Check(ctx, func(ctx context.Context, n int, data *badger.Copy) error {
 		r, err := data.Check(ctx, func(f badger.Fault) {
 			fault(center.StoreFault{Key: hex.EncodeToString(f.Key), Error: fmt.Sprintf("shard %d: %v", n, f.Err)})
 		})
@@ -82,6 +83,9 @@ func (c copies) Check(ctx context.Context, progress func(uint64), fault func(cen
 		all.Unneeded += r.Unneeded
 		progress(addUsage(&sum, &r.Usage))
 		return err
+	}, func(err error) {
+		all.Faults++
+		fault(center.StoreFault{Error: err.Error()})
 	})
 	all.Usage = usageOf(&sum)
 	return all, err

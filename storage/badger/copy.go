@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,11 +36,17 @@ type Copy struct {
 	mu      turn     // guards these and recent; a leader holds it until its batch is committed or undone
 	high    uint64   // no write of a later batch is in the database or in recent
 	changes []change // memory for Apply
+	numbers []uint64 // of the transactions that have a key; see transactionKey
 
 	leader   atomic.Pointer[Store]     // nil if there is none
 	spaceMu  sync.Mutex                // guards space
 	flushing atomic.Pointer[time.Time] // start of the running write to the database; nil if there is none
 	syncMu   sync.Mutex                // guards base.synced
+	synced   atomic.Uint64             // see Synced
+
+	verifying turn                  // held while Damage verifies the tables
+	cleared   atomic.Uint64         // suspicions when the tables were last verified
+	damage    atomic.Pointer[error] // what Damage has found first
 }
 
 // turn is a mutex that may be held while waiting for other nodes. Waiters get it in order, and do not
@@ -53,15 +60,23 @@ func (t turn) unlock() { <-t }
 func OpenCopy(ctx context.Context, o Options) (*Copy, error) {
 	o.Sync = SyncNever
 	defaultTo(&o.hooks.memTable, copyMemTable)
+	cleared := suspicions.Load()
 	s, err := openDir(ctx, o)
+	if errors.Is(err, errForeign) { // nobody else has a database here
+		err = fmt.Errorf("%w: %s has lost the table with its version", ErrDamaged, filepath.Join(o.Dir, bdb.ManifestFilename))
+	}
 	if err != nil {
 		return nil, err
 	}
 	s.prepare()
 	s.maintain()
-	c := &Copy{base: s, mu: make(turn, 1)}
+	c := &Copy{base: s, mu: make(turn, 1), verifying: make(turn, 1)}
+	c.cleared.Store(cleared)
 	s.copy = c
-	err = s.db.View(func(txn *bdb.Txn) (err error) {
+	err = guard(func() (err error) {
+		txn := s.db.NewTransaction(false)
+		defer txn.Discard()
+		c.numbers = readTransactions(txn)
 		c.high, err = getNumber(txn, highKey)
 		return err
 	})
@@ -116,8 +131,12 @@ func (c *Copy) writeRecentLocked() error {
 	defer c.flushing.Store(nil)
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	t := transactions{s: s, slab: make([]bdb.Entry, 0, s.recent.len()), high: appendNumber(nil, c.high)}
+	t := transactions{s: s, slab: make([]bdb.Entry, 0, s.recent.len()), copy: c}
 	defer t.discard()
+	if err := t.begin(); err != nil {
+		s.breakOn(err)
+		return err
+	}
 	for key, w := range s.recent.keys {
 		if _, err := t.add(key, &w); err != nil {
 			s.breakOn(err)
@@ -135,16 +154,23 @@ func (c *Copy) writeRecentLocked() error {
 func (c *Copy) Sync() error {
 	c.mu.lock()
 	err := c.flushLocked()
-	c.mu.unlock()
+	if err == nil && len(c.numbers) != 1 { // Require needs one key
+		err = c.writeRecentLocked()
+	}
 	if err != nil {
+		c.mu.unlock()
 		return err
 	}
-	s := c.base
+	s, number := c.base, c.numbers[0]
+	c.mu.unlock()
 	c.syncMu.Lock()
 	defer c.syncMu.Unlock()
 	s.synced, err = syncLogs(s.opts.Dir, s.synced, s.opts.hooks.force)
 	if err == nil { // a log may have become a table
 		err = syncDir(s.opts.Dir)
+	}
+	if err == nil {
+		c.synced.Store(max(number, c.synced.Load()))
 	}
 	s.breakOn(err)
 	return err

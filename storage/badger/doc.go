@@ -53,6 +53,7 @@
 //	v m                                the directory's mark (uvarint), see readMark
 //	v k                                the same as under v n (uvarint), unless a version without a journal has written since
 //	v h                                in a Copy: no write of a later batch is in the database (uvarint)
+//	v w number (8)                     in a Copy: 0 (uvarint); the number is that of the last transaction, see transactionKey
 //	s App (string) Client Identifier   record of a Session; until 30 days after its end if that is known
 //	S SHA-256 (32)                     the same, where both together have more than 8,192 bytes; the digest is of what
 //	                                   would follow the s

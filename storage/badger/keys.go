@@ -33,6 +33,8 @@ const (
 	metaJournal = 'j'
 	metaLeaseIs = 'k'
 	metaHigh    = 'h'
+
+	metaTransaction = 'w'
 )
 
 // The byte after the mailbox number in the keys of a mailbox.

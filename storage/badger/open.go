@@ -89,9 +89,9 @@ func (s *Store) open() error {
 	if s.db, err = openBadger(s.opts, s.scrub.tableSize); err != nil {
 		return err
 	}
-	err = s.catchUp()
+	err = guard(s.catchUp)
 	if err == nil {
-		err = s.init()
+		err = guard(s.init)
 	}
 	if err != nil {
 		s.scrub.closing.Store(true)
@@ -196,6 +196,9 @@ func (s *Store) init() error {
 	return s.openLogs(txn)
 }
 
+// errForeign means that a database has keys, but no version.
+var errForeign = fmt.Errorf("%w: it is a Badger database, but not of holdfast", ErrLayout)
+
 // checkLayout returns an error if the directory has an unknown version. It writes the version into
 // an empty directory.
 func (s *Store) checkLayout(txn *bdb.Txn) error {
@@ -212,7 +215,7 @@ func (s *Store) checkLayout(txn *bdb.Txn) error {
 	it := txn.NewIterator(bdb.IteratorOptions{})
 	defer it.Close()
 	if it.Rewind(); it.Valid() && !s.scrub.lostMeta.Load() && s.scrub.places.Load() == 0 {
-		return fmt.Errorf("%w: it is a Badger database, but not of holdfast", ErrLayout)
+		return errForeign
 	}
 	return s.db.Update(func(txn *bdb.Txn) error {
 		return txn.Set(metaKey(metaLayout, ""), appendNumber(nil, layoutVersion))

@@ -137,6 +137,7 @@ func (r readRefused) Committed(err error) { r(err) }
 func guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
+			suspicions.Add(1)
 			err = fmt.Errorf("%w: %v", errCorrupt, p)
 		}
 	}()

@@ -122,6 +122,7 @@ func (f *filler) add(ctx context.Context, fr frame) error {
 	}
 	if bytes.Equal(fr.key, metaKey(metaLayout, "")) {
 		f.layout, _ = decodeNumber(fr.value)
+		return nil // see flush
 	}
 	return f.batch.SetEntry(&bdb.Entry{Key: fr.key, Value: fr.value, ExpiresAt: fr.until})
 }
@@ -131,7 +132,8 @@ func (f *filler) flush() error {
 	if f.layout != layoutVersion {
 		return fmt.Errorf("%w: the backup has version %d, this program knows %d", ErrLayout, f.layout, layoutVersion)
 	}
-	err := f.batch.Flush()
+	// The version comes last, so that a directory that loses its newest tables can't be opened.
+	err := errors.Join(f.batch.Set(metaKey(metaLayout, ""), appendNumber(nil, layoutVersion)), f.batch.Flush())
 	f.batch = f.db.NewWriteBatch()
 	return err
 }

@@ -174,7 +174,7 @@ type transactions struct {
 	s    *Store
 	txn  *bdb.Txn // nil before the first write
 	slab []bdb.Entry
-	high []byte // in a Copy, the value of highKey for each transaction
+	copy *Copy // nil on a single node
 }
 
 // add writes a key. If the current transaction is full, add commits it and begins another one.
@@ -200,8 +200,8 @@ func (t *transactions) add(key string, w *write) (committed bool, err error) {
 
 func (t *transactions) begin() error {
 	t.txn = t.s.db.NewTransaction(true)
-	if t.high != nil {
-		if err := t.txn.Set(highKey, t.high); err != nil {
+	if c := t.copy; c != nil {
+		if err := errors.Join(t.txn.Set(highKey, appendNumber(nil, c.high)), c.numberLocked(t.txn)); err != nil {
 			return err
 		}
 	}
