@@ -195,6 +195,8 @@ func (c usageCluster) testSys(t *testing.T) {
 	maps.Copy(busy, want)
 	for _, cl := range clients {
 		c.wantSys(t, cl, busy)
+	}
+	for _, cl := range clients {
 		cl.Close(new(packet.Disconnect))
 	}
 
