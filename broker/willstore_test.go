@@ -72,3 +72,33 @@ func TestWillComesTooLate(t *testing.T) {
 		wantPayloads(t, "retained", c.receive(), 2, 2)
 	})
 }
+
+func TestConnectWaitsUntilTheWillIsStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, broker.Config{})
+		n.connect(t, "heir", expiry(never)).subscribe("will", 1)
+		n.connect(t, "c") // so that no record has to be loaded
+		synctest.Wait()
+		n.st.Hold(true)
+		w, done := aWill(0), make(chan broker.Connected, 1)
+		n.Connect(n.NewScratch(nil), &broker.Connect{App: n.app, ClientID: "c", Link: newLink(), Will: &w}, func(r broker.Connected) { done <- r })
+		if synctest.Wait(); len(done) > 0 {
+			t.Error("connected before the Will is stored")
+		}
+		n.st.Hold(false)
+		if r := <-done; r.Err != nil {
+			t.Fatal(r.Err)
+		}
+		n = n.crash(t)
+		advance(time.Minute)
+		wantPayloads(t, "after a crash", n.connect(t, "heir", expiry(never)).receive(), 1, 1)
+	})
+}
+
+func TestFullDiskLetsATransientClientWithAWillIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, broker.Config{})
+		n.st.Fail(storetest.FailOn(broker.ErrStoreFull, storetest.OpSaveSession))
+		n.connect(t, "c", will(aWill(0))).detach()
+	})
+}

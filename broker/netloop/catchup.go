@@ -1,6 +1,9 @@
 package netloop
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// maxCatchUp is how long CatchUp waits at most.
@@ -21,6 +24,10 @@ type Syncer interface {
 // the handler has paused counts only through busy.
 func (c *Conn) CatchUp(busy func() bool, done func()) {
 	w := &catchUp{conn: c, busy: busy, done: done, until: time.Now().Add(maxCatchUp)}
+	if c.loop.catchUps == nil {
+		c.loop.catchUps = make(map[*Conn][]*catchUp)
+	}
+	c.loop.catchUps[c] = append(c.loop.catchUps[c], w)
 	if k := c.carriage(); k != nil && !c.ended {
 		if far, ok := k.Carrier.(Syncer); ok {
 			w.syncing = true
@@ -33,7 +40,7 @@ func (c *Conn) CatchUp(busy func() bool, done func()) {
 	w.Run(c.loop)
 }
 
-// catchUp looks at a connection again and again. So other connections need no state for it. The loop owns it.
+// catchUp looks at a connection again and again. So the way of input needs no check for it. The loop owns it.
 type catchUp struct {
 	conn    *Conn
 	busy    func() bool
@@ -56,6 +63,7 @@ func (w *catchUp) Run(l *Loop) {
 	left := time.Until(w.until)
 	if c.ended || left <= 0 || !w.syncing && !c.due() && (c.held() || c.unreadBytes() == 0) && !w.busy() {
 		w.done = nil
+		w.forget(l)
 		done()
 		return
 	}
@@ -64,6 +72,16 @@ func (w *catchUp) Run(l *Loop) {
 		return
 	}
 	w.timer = time.AfterFunc(min(time.Millisecond<<min(w.looks/2, 7), left), func() { l.Post(w) })
+}
+
+func (w *catchUp) forget(l *Loop) {
+	rest := slices.DeleteFunc(l.catchUps[w.conn], func(other *catchUp) bool { return other == w })
+	if l.catchUps[w.conn] = rest; len(rest) == 0 {
+		delete(l.catchUps, w.conn)
+	}
+	if len(l.catchUps) == 0 {
+		l.catchUps = nil
+	}
 }
 
 // HasInput reports whether input has arrived that the handler has not consumed.

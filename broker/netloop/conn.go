@@ -295,6 +295,9 @@ func (c *Conn) end(err error, grace bool) {
 		c.loop.engine.lost.note(err)
 	}
 	c.h.OnClose(c, err)
+	for _, w := range c.loop.catchUps[c] {
+		c.loop.Post(w)
+	}
 	if !grace {
 		c.release()
 		return

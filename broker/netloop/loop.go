@@ -31,22 +31,23 @@ type Loop struct {
 	poller poller // epoll; nil in a portable engine
 
 	// owned by the loop
-	now     time.Duration // since the engine's start, updated once per turn
-	wheel   wheel
-	buf     []byte             // read buffer, lent to OnData
-	plain   []byte             // decrypted input, lent to OnData; allocated when first needed
-	raw     []byte             // input that has been read but not yet decrypted
-	dirty   []*Conn            // connections with output that this loop must write
-	urgent  []*Conn            // those of them with so much output that it should be written at once
-	foreign int                // connections of other loops in dirty
-	served  int                // how often this turn has handled connections that are open
-	entered int                // how often this turn has handled connections that still have an entrance
-	leaving bool               // Shutdown has begun
-	tasks   []Task             // swap buffer of inbox
-	flushes []*Conn            // swap buffer of handed
-	conns   map[*Conn]struct{} // portable: the open connections
-	carried map[*Conn]struct{} // the open connections with a Carrier
-	turnMu  sync.Mutex         // portable: held during a turn, so that the fields above have one owner
+	now      time.Duration // since the engine's start, updated once per turn
+	wheel    wheel
+	buf      []byte               // read buffer, lent to OnData
+	plain    []byte               // decrypted input, lent to OnData; allocated when first needed
+	raw      []byte               // input that has been read but not yet decrypted
+	dirty    []*Conn              // connections with output that this loop must write
+	urgent   []*Conn              // those of them with so much output that it should be written at once
+	foreign  int                  // connections of other loops in dirty
+	served   int                  // how often this turn has handled connections that are open
+	entered  int                  // how often this turn has handled connections that still have an entrance
+	leaving  bool                 // Shutdown has begun
+	tasks    []Task               // swap buffer of inbox
+	flushes  []*Conn              // swap buffer of handed
+	conns    map[*Conn]struct{}   // portable: the open connections
+	carried  map[*Conn]struct{}   // the open connections with a Carrier
+	catchUps map[*Conn][]*catchUp // nil while there are none
+	turnMu   sync.Mutex           // portable: held during a turn, so that the fields above have one owner
 
 	// guarded by mu
 	mu      sync.Mutex

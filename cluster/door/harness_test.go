@@ -76,7 +76,7 @@ type testNet struct {
 	dialed     atomic.Pointer[memnet.Conn]
 }
 
-func (n *testNet) Listen(string) net.Listener { return n.own }
+func (n *testNet) Listen(string) net.Listener { return versionedListener{n.own} }
 
 func (n *testNet) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	c, err := n.other.Dial(ctx)
