@@ -34,7 +34,7 @@ type subscribing struct {
 	c       *conn
 	answer  packet.SubAck
 	filters []string // of a SUBSCRIBE
-	counted bool     // in ordering.subscribes
+	ready   bool     // owned by the loop: the answer may be sent
 	err     error
 }
 
@@ -54,12 +54,10 @@ func (s *subscribing) Run(*netloop.Loop) {
 	if c.state != connected {
 		return
 	}
-	if err := s.give(); err != nil {
+	if s.ready = true; c.ls.sharded && s.filters != nil {
+		c.putSubAcks()
+	} else if err := s.give(); err != nil {
 		c.fail(err)
-	}
-	if s.counted && c.acks != nil {
-		c.acks.subscribes--
-		c.proceed()
 	}
 }
 

@@ -27,6 +27,9 @@ var errLater = errors.New("packet waits for earlier ones")
 // maxPingWait is how long a PINGRESP waits at most. The client must not take its connection for dead.
 const maxPingWait = time.Second
 
+// maxSubscribes is how many SUBSCRIBEs of a connection may be under way.
+const maxSubscribes = 1024
+
 // awaited is what the first parked packet waits for.
 type awaited uint8
 
@@ -38,7 +41,7 @@ const (
 
 // ordering holds what is under way for a connection, besides publishes.
 type ordering struct {
-	subscribes int // without a SUBACK; counted only in a cluster
+	subscribes []*subscribing // those without a SUBACK, oldest first; only in a cluster
 	flushes    int
 	awaits     awaited // 0 unless the connection is held for the sake of order
 
@@ -57,7 +60,7 @@ func (c *conn) queue() *ackQueue {
 
 // unused reports whether the connection can do without q.
 func (q *ackQueue) unused() bool {
-	return q.len() == 0 && !q.holding && q.parkedAt == len(q.parked) && q.subscribes == 0 && q.flushes == 0 && q.pingBy == 0
+	return q.len() == 0 && !q.holding && q.parkedAt == len(q.parked) && len(q.subscribes) == 0 && q.flushes == 0 && q.pingBy == 0
 }
 
 // unfinished returns those of what that are under way.
@@ -65,7 +68,7 @@ func (q *ackQueue) unfinished(what awaited) awaited {
 	if q.flushes == 0 {
 		what &^= awaitsFlush
 	}
-	if q.subscribes == 0 {
+	if len(q.subscribes) == 0 {
 		what &^= awaitsSubAcks
 	}
 	if q.len() == 0 {
@@ -93,6 +96,9 @@ func (c *conn) keepOrder(t packet.Type) error {
 		return err
 	case packet.TypeSubscribe:
 		c.flush()
+		if c.acks != nil && len(c.acks.subscribes) >= maxSubscribes {
+			return c.await(awaitsSubAcks)
+		}
 		return c.await(awaitsFlush)
 	case packet.TypeUnsubscribe:
 		c.flush()
@@ -118,6 +124,18 @@ func (c *conn) flush() {
 			}
 		})
 	})
+}
+
+// putSubAcks sends the SUBACKs that are ready and follow no other, and proceeds.
+func (c *conn) putSubAcks() {
+	for q := c.acks; c.state == connected && len(q.subscribes) > 0 && q.subscribes[0].ready; {
+		s := q.subscribes[0]
+		q.subscribes[0], q.subscribes = nil, q.subscribes[1:]
+		if err := s.give(); err != nil {
+			c.fail(err)
+		}
+	}
+	c.proceed()
 }
 
 // proceed continues after something has finished that packets may wait for.

@@ -59,13 +59,15 @@ func (c *conn) onSubscribe(f packet.Frame) error {
 		}
 		errs = errs[1:]
 	}
-	if pending && !done.early() {
-		if done.counted = c.ls.sharded; done.counted {
-			c.queue().subscribes++
-		}
-		return nil
+	done.ready = !pending || done.early()
+	switch {
+	case c.ls.sharded && (!done.ready || c.acks != nil && len(c.acks.subscribes) > 0):
+		q := c.queue()
+		q.subscribes = append(q.subscribes, done)
+	case done.ready:
+		return done.give()
 	}
-	return done.give()
+	return nil
 }
 
 // putAnswer sends a SUBACK or UNSUBACK. b is empty if the packet would be larger than the client
