@@ -176,9 +176,12 @@ func (u *upgrade) awaitWork(oldNodes int) {
 }
 
 func (u *upgrade) awaitPushes(hosts []*host) {
-	for _, h := range hosts {
-		before := u.pushesOf(h).Load()
-		u.until(h.name+" takes pushes", func() bool { return u.pushesOf(h).Load() > before+20 })
+	before := make([]int64, len(hosts))
+	for i, h := range hosts {
+		before[i] = u.pushesOf(h).Load()
+	}
+	for i, h := range hosts {
+		u.until(h.name+" takes pushes", func() bool { return u.pushesOf(h).Load() > before[i]+20 })
 	}
 }
 
