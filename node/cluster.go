@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/cluster/call"
 	"github.com/holdfast-mqtt/holdfast/cluster/route"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
 )
 
 // lastMessages is how long a shard that is handed over may take to send off what was published in it.
@@ -80,6 +81,9 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 		return err
 	}
 	port.Serve(h.broker) // before the first client, whose SUBSCRIBE must wait for the other shards
+	h.native.shard = &peers.Shard{
+		Tenure: t, Router: n.member.router, Port: port, Calls: n.member.calls, Door: n.member.door.Door, Methods: make(call.Methods),
+	}
 	endConnections, err := n.member.door.host(t, h)
 	if err != nil {
 		h.stopLogins()

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt"
 	"github.com/holdfast-mqtt/holdfast/cluster/door"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
 	"github.com/holdfast-mqtt/holdfast/node/config"
 	"github.com/holdfast-mqtt/holdfast/storage/memory"
 )
@@ -80,6 +81,10 @@ func (h *home) frontFor(e door.Entrance) (door.NewHandler, error) {
 	case config.MIOP:
 		if srv, ok := byProfile(h.native.miop, e.Profile); ok {
 			return srv.HandlerOf(from), nil
+		}
+	case peers.Inner:
+		if srv, ok := byProfile(h.native.miop, e.Profile); ok {
+			return srv.InnerHandlerOf(from), nil
 		}
 	}
 	return nil, fmt.Errorf("the client's home has no listener for %q with the profile %q: give every node one", e.Protocol, e.Profile)

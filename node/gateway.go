@@ -23,7 +23,7 @@ func (n *Node) openGateway() {
 
 // takeCalls offers h to the gateways of all nodes.
 func (n *Node) takeCalls(t shard.Tenure, h *home) *call.Host {
-	ms := make(call.Methods)
+	ms := h.native.shard.Methods // the fronts have added theirs
 	h.push.Offer(ms)
 	center.OfferShard(ms, h.broker, h.webhooks, n.refusals, h.log)
 	callAwaitKey.Serve(ms, n.member.awaitKey)

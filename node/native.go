@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strconv"
 
 	"github.com/holdfast-mqtt/holdfast/bridge"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 	"github.com/holdfast-mqtt/holdfast/hooks/callout"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
 	"github.com/holdfast-mqtt/holdfast/internal/reload"
 	"github.com/holdfast-mqtt/holdfast/node/config"
 )
@@ -37,7 +39,8 @@ type natives struct {
 	services []*callout.Service      // web services that decide about rooms
 	beside   []func(context.Context) // background work, run beside the loops
 	dispatch map[string]*dispatch.Server
-	ready    func() bool // reports whether the node wants new clients
+	shard    *peers.Shard // nil on a single node, and in a lobby
+	ready    func() bool  // reports whether the node wants new clients
 }
 
 func newNatives(mc *mqtt.Config, limits *config.Broker, e *netloop.Engine, ready func() bool) *natives {
@@ -63,6 +66,17 @@ func (n *natives) profile(path string) (*config.Native, error) {
 	return p, nil
 }
 
+// peersOf returns what connects a front for the profile at this path with those in other shards, or nil if there are
+// none. As in byProfile, nodes know a profile by its file name if that is unique.
+func (n *natives) peersOf(path string) *peers.Peers {
+	for other := range n.profiles {
+		if other != path && filepath.Base(other) == filepath.Base(path) {
+			return n.shard.Front(path, path)
+		}
+	}
+	return n.shard.Front(path, filepath.Base(path))
+}
+
 // miopOf returns the MIOP front for a listener.
 func (n *natives) miopOf(l *config.Listener) (*miop.Server, error) {
 	if srv := n.miop[l.Profile]; srv != nil {
@@ -78,7 +92,7 @@ func (n *natives) miopOf(l *config.Listener) (*miop.Server, error) {
 	}
 	cfg.Broker, cfg.Logger, cfg.Refusals = n.mqtt.Broker, n.mqtt.Logger, n.mqtt.Refusals
 	cfg.Authenticator, cfg.Logins, cfg.Authorizer = n.mqtt.Authenticator, n.mqtt.Logins, n.mqtt.Authorizer
-	cfg.MessageIDs = &n.miopIDs
+	cfg.MessageIDs, cfg.Peers = &n.miopIDs, n.peersOf(l.Profile)
 	srv := miop.NewServer(cfg, n.engine)
 	n.miop[l.Profile] = srv
 	return srv, nil

@@ -47,7 +47,7 @@ func (n *natives) ximpOf(l *config.Listener) (ximpFront, error) {
 		Broker: n.mqtt.Broker, Logger: n.mqtt.Logger, Refusals: n.mqtt.Refusals,
 		Authenticator: n.mqtt.Authenticator, Logins: n.mqtt.Logins, Authorizer: n.mqtt.Authorizer,
 		Window: min(n.limits.MaxQueuedMessages, ximpWindow), WindowBytes: int(min(n.limits.MaxQueuedBytes, ximpWindowBytes)),
-		DrainWait: ximpDrain, Elsewhere: p.XIMP.Elsewhere, ElsewherePort: p.XIMP.ElsewherePort,
+		DrainWait: ximpDrain, Elsewhere: p.XIMP.Elsewhere, ElsewherePort: p.XIMP.ElsewherePort, Peers: n.peersOf(l.Profile),
 	}
 	if err := n.roomServices(&p.XIMP.Rooms, &xc); err != nil {
 		return ximpFront{}, fmt.Errorf("%s: %w", l.Profile, err)

@@ -17,6 +17,7 @@ import (
 type bind struct {
 	// fixed once deliveries begin
 	c         *conn
+	proxy     *proxy // nil unless another shard has the Session; then session is nil
 	appID     uint32
 	keepAlive uint32 // t in seconds
 	version   packet.Version

@@ -58,7 +58,7 @@ func TestBindAfterBind(t *testing.T) {
 		if got := s.miop.Stats().Malformed["binds"]; got != 1 {
 			t.Errorf("got %d closed for that, want 1", got)
 		}
-		if s.broker.App("miop-7").Connected("m:another") {
+		if s.connected("miop-7", "m:another") {
 			t.Error("it has a Session all the same")
 		}
 	})
@@ -83,7 +83,7 @@ func TestBindIdentity(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			inBubble(t, setup{miop: Config{Profile: tt.profile}, from: tt.listener}, func(t *testing.T, s *testServer) {
 				bound(s, "u:"+tt.u)
-				if !s.broker.App(tt.app).Connected(tt.clientID) {
+				if !s.connected(tt.app, tt.clientID) {
 					t.Errorf("%s of App %s is not connected", tt.clientID, tt.app)
 				}
 			})
@@ -173,7 +173,7 @@ func TestSeveralBinds(t *testing.T) {
 		c.expect("Msg ack:3 [9 another alice]")
 		c.ack(2)
 		c.do(5, packet.Unbind, []string{"u:bob@8"}, "UnbindAck id:8 r:0")
-		if s.broker.App("miop-8").Connected("m:bob") || !s.broker.App("miop-7").Connected("m:alice") {
+		if s.connected("miop-8", "m:bob") || !s.connected("miop-7", "m:alice") {
 			t.Error("bob is connected or alice is not, want the other way round")
 		}
 		c.do(5, packet.Unbind, []string{"u:bob@8"}, "UnbindAck id:8 r:1")
@@ -208,8 +208,7 @@ func TestBindReplaces(t *testing.T) {
 		c.ack(1) // this message belonged to the replaced bind
 		c.do(5, packet.Bind, []string{"u:bob@8"}, "BindAck id:8 r:0")
 		c.quiet()
-		app := s.broker.App("default")
-		if app.Connected("m:alice") || !app.Connected("m:bob") {
+		if s.connected("default", "m:alice") || !s.connected("default", "m:bob") {
 			t.Error("alice is connected or bob is not, want the other way round")
 		}
 		c.do(5, packet.Bind, []string{alice}, "BindAck id:7 r:0", "Msg ack:4 [7 one]")

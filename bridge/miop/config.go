@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/login"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
 )
 
 // Config holds the settings of a Server. Fields that are zero have the default value.
@@ -58,6 +59,8 @@ type Config struct {
 	// MoveTo is the host:port to which clients are sent when the server shuts down. If it is empty,
 	// they choose themselves.
 	MoveTo string
+	// Peers leads to the other shards of a cluster. Only package node can set it.
+	Peers *peers.Peers
 }
 
 // Profile holds the settings for an appid. The zero value is usable.

@@ -31,6 +31,8 @@ type conn struct {
 	state    connState
 	full     bool   // the client understands all frames; see the package comment of packet
 	shook    bool   // a Handshake was answered
+	inner    bool   // the client is the front of another shard: see proxy.go
+	leaving  bool   // an Unbind waits for the answers to uploads
 	tried    uint16 // number of binds so far
 	version  packet.Version
 	progress login.Progress
@@ -40,6 +42,7 @@ type conn struct {
 	joining  *joining      // the bind that is being checked; further input waits
 	slowed   *login.Pace   // the Pace of the bind that has uploaded too fast, while nothing is read; nil if there is no pause
 	uploads  login.Waiting // uploads that wait for slow Sessions
+	proxies  *proxies      // nil unless a bind may belong to another shard
 
 	// guarded by mu. mu may be taken while a Session's lock is held, and may be held while the
 	// connection's output is locked
@@ -78,6 +81,9 @@ func (c *conn) take(nc *netloop.Conn, data []byte) (consumed int) {
 				nc.PauseRead()
 			}
 			return consumed
+		case c.proxies.busy():
+			nc.PauseRead()
+			return consumed
 		case nc.Paused():
 			return consumed
 		}
@@ -92,9 +98,13 @@ func (c *conn) take(nc *netloop.Conn, data []byte) (consumed int) {
 		if n == 0 {
 			return consumed
 		}
-		consumed += n
 		kind := f.Kind()
-		if !c.repeats() {
+		if c.leaving = kind == packet.Unbind && c.uploading(); c.leaving {
+			nc.PauseRead()
+			return consumed
+		}
+		consumed += n
+		if !c.repeats() && !c.inner {
 			count(&c.ls.frames[kind])
 		}
 		if err := c.handle(&f, kind); err != nil {
@@ -146,7 +156,7 @@ func (c *conn) admit(f *packet.Frame, kind packet.Opcode) error {
 		}
 		c.state, c.version = open, f.Version
 		c.armTimer()
-	case c.version.HasOpcode() != f.Version.HasOpcode():
+	case c.version.HasOpcode() != f.Version.HasOpcode() && !c.inner:
 		return faultVersion
 	}
 	return nil
@@ -177,7 +187,12 @@ func (c *conn) put(v packet.Version, op packet.Opcode, p packet.Props) {
 // OnWritable implements netloop.Handler.
 func (c *conn) OnWritable(*netloop.Conn) {
 	for _, b := range c.binds {
-		b.session.Resume(c.ls.scratch, b.epoch)
+		if b.proxy == nil {
+			b.session.Resume(c.ls.scratch, b.epoch)
+		}
+	}
+	for _, p := range c.proxies.each() {
+		p.post()
 	}
 }
 

@@ -1,6 +1,7 @@
 package miop
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/holdfast-mqtt/holdfast/bridge/miop/packet"
@@ -120,7 +121,9 @@ func (c *conn) onMsgAck(f *packet.Frame) {
 	}
 	fl, ok := c.land(n)
 	if !ok {
-		c.wonder(uncertainAckUnknown)
+		if !slices.ContainsFunc(c.proxies.each(), func(p *proxy) bool { return p.acknowledge(n) }) {
+			c.wonder(uncertainAckUnknown)
+		}
 		return
 	}
 	fl.bind.acked = c.nc.Loop().Now()
@@ -174,6 +177,21 @@ func (b *bind) Yield(any) {
 
 // Lags implements broker.Lagger.
 func (b *bind) Lags() bool { return b.c.nc.Lags() }
+
+// FinishInput implements broker.InputFinisher.
+func (b *bind) FinishInput(done func()) {
+	c := b.c
+	posted := c.nc.Loop().PostFunc(func() {
+		if b.replaced { // by a bind of the same connection
+			done()
+			return
+		}
+		c.nc.CatchUp(func() bool { return c.leaving || c.proxies.busy() }, done)
+	})
+	if !posted {
+		go done()
+	}
+}
 
 // End implements broker.Link.
 func (b *bind) End(reason error) {

@@ -14,7 +14,8 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/login"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
-	"github.com/holdfast-mqtt/holdfast/internal/memnet"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
+	"github.com/holdfast-mqtt/holdfast/internal/shardtest"
 	"github.com/holdfast-mqtt/holdfast/internal/wiretest"
 	"github.com/holdfast-mqtt/holdfast/storage/memory"
 )
@@ -29,20 +30,28 @@ type setup struct {
 	broker broker.Config
 	miop   Config
 	from   *login.Listener
+
+	cluster bool // three nodes, even if shardtest does not want them
+	older   bool // the shards take no inner connections
 }
 
-// testServer is a complete server. If loop.Portable is set, it uses memnet and may run in a
-// synctest bubble. Otherwise it uses the platform's engine and loopback.
+// testServer is a complete server, or a cluster of them. If loop.Portable is set, it uses memnet and
+// may run in a synctest bubble. Otherwise it uses the platform's engine and loopback.
 type testServer struct {
 	t       testing.TB
-	engine  *netloop.Engine
-	broker  *broker.Broker
-	miop    *Server
-	dial    func() net.Conn
-	addr    string // address of the loopback listener
+	engine  *netloop.Engine // in a cluster, that of the node for the first connection
+	broker  shardtest.Brokers
+	miop    servers
+	dial    func() net.Conn // reaches the nodes in turn
+	addr    string          // address of the loopback listener of engine
 	stopped bool
 	scratch *broker.Scratch
 }
+
+// servers are the fronts of a testServer.
+type servers []*Server
+
+func (all servers) Stats() Stats { return shardtest.Sum(all, (*Server).Stats) }
 
 // newServer starts a server. The end of the test shuts it down.
 func newServer(t testing.TB, cfg setup) *testServer {
@@ -54,50 +63,35 @@ func newServer(t testing.TB, cfg setup) *testServer {
 	if cfg.loop.Loops == 0 {
 		cfg.loop.Loops = 2
 	}
-	var err error
-	if s.engine, err = netloop.New(cfg.loop); err != nil {
-		t.Fatal(err)
-	}
-	s.broker = broker.New(cfg.broker)
-	if err := s.broker.Restore(func(int) {}); err != nil {
-		t.Fatal(err)
-	}
-	s.scratch = s.broker.NewScratch(nil)
-	cfg.miop.Broker = s.broker
-	s.miop = NewServer(cfg.miop, s.engine)
-	t.Cleanup(s.shutdown)
-	if cfg.loop.Portable {
-		ln := memnet.Listen("broker")
-		s.listen(ln, cfg.from)
-		s.dial = func() net.Conn {
-			nc, err := ln.Dial(context.Background())
-			if err != nil {
-				t.Fatal(err)
-			}
-			return nc
+	newFront := func(b *broker.Broker, e *netloop.Engine, sh *peers.Shard) shardtest.Front {
+		cfg.miop.Broker, cfg.miop.Peers = b, sh.Front("", "")
+		srv := NewServer(cfg.miop, e)
+		s.miop = append(s.miop, srv)
+		f := shardtest.Front{NewHandler: srv.HandlerOf(cfg.from), Stop: srv.Stop, Close: func() {}}
+		if !cfg.older {
+			f.Inner = srv.InnerHandlerOf(cfg.from)
 		}
-		return s
+		return f
 	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.addr = ln.Addr().String()
-	s.listen(ln, cfg.from)
-	s.dial = func() net.Conn {
-		nc, err := net.Dial("tcp", s.addr)
+	var nodes []*shardtest.Node
+	if cfg.cluster || shardtest.Wanted() {
+		c := shardtest.Start(t, shardtest.Config{Loop: cfg.loop, Broker: cfg.broker, Client: "m:alice", NewFront: newFront})
+		s.broker, nodes = c.Brokers(), c.Nodes()
+	} else {
+		e, err := netloop.New(cfg.loop)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return nc
+		s.broker.Broker = broker.New(cfg.broker)
+		if err := s.broker.Restore(func(int) {}); err != nil {
+			t.Fatal(err)
+		}
+		nodes = append(nodes, &shardtest.Node{Engine: e, NewHandler: newFront(s.broker.Broker, e, nil).NewHandler})
 	}
+	s.engine, s.scratch = nodes[0].Engine, s.broker.NewScratch(nil)
+	t.Cleanup(s.shutdown)
+	s.dial, s.addr = shardtest.Listen(t, nodes, netloop.ListenConfig{}, cfg.loop.Portable)
 	return s
-}
-
-func (s *testServer) listen(ln net.Listener, from *login.Listener) {
-	if _, err := s.engine.Listen(ln, s.miop.HandlerOf(from), nil); err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 // shutdown stops the server in the same way as the serve command, and checks what must hold
@@ -107,24 +101,38 @@ func (s *testServer) shutdown() {
 		return
 	}
 	s.stopped = true
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	s.miop.Stop()
-	if err := s.engine.Shutdown(ctx); err != nil {
-		s.t.Errorf("shutdown: %v", err)
+	if c := s.broker.Cluster; c != nil {
+		c.Close()
+	} else {
+		ctx, cancel := context.WithTimeout(context.Background(), limit)
+		defer cancel()
+		s.miop[0].Stop()
+		if err := s.engine.Shutdown(ctx); err != nil {
+			s.t.Errorf("shutdown: %v", err)
+		}
+		s.broker.Close()
 	}
-	s.broker.Close()
 	if st := s.broker.Stats(); st.Connected != 0 || st.Waiting != 0 {
 		s.t.Errorf("after shutdown %d Sessions are connected and %d publishes wait, want none", st.Connected, st.Waiting)
 	}
+}
+
+// connected reports whether a Session has a connection.
+func (s *testServer) connected(app, clientID string) bool {
+	return s.broker.Home(clientID).App(app).Connected(clientID)
 }
 
 // publish publishes a message in an App and waits until it is accepted.
 func (s *testServer) publish(app, name, payload string, qos broker.QoS) {
 	s.t.Helper()
 	w := waiting{make(chan broker.Result, 1)}
-	r := s.broker.Publish(s.scratch, &broker.Publish{
-		App: s.broker.App(app), Message: &broker.Message{TopicName: name, Payload: []byte(payload), QoS: qos}, Deferrer: w,
+	b, sc := s.broker.Broker, s.scratch
+	if s.broker.Cluster != nil {
+		b = s.broker.Home(shardtest.Publisher)
+		sc = b.NewScratch(nil)
+	}
+	r := b.Publish(sc, &broker.Publish{
+		App: b.App(app), Message: &broker.Message{TopicName: name, Payload: []byte(payload), QoS: qos}, Deferrer: w,
 	})
 	if r == broker.Pending {
 		r = <-w.result

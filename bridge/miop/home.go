@@ -6,7 +6,8 @@ import (
 	"github.com/holdfast-mqtt/holdfast/internal/seat"
 )
 
-// In a cluster, the first bind decides which shard serves a connection.
+// In a cluster, the first bind decides which shard serves a connection. proxy.go deals with later binds
+// of other shards.
 
 // repeats reports whether another front has counted and answered the frame that is being handled.
 func (c *conn) repeats() bool { return c.tried == 0 && seat.Of(c.nc).Repeats() }
@@ -39,16 +40,23 @@ func (c *conn) stays(j *joining, clientID string) bool {
 		return true
 	case c.tried == 1:
 		c.moveHome(j, clientID)
-	case len(c.binds) == 0, len(c.binds) == 1 && c.find(j.appID) != nil: // the user changes: a new connection will do
-		c.ls.front.Tell(j, refusal.Other, "", seat.ErrElsewhere.Error())
-		c.close(seat.ErrElsewhere)
-	default: // the other binds go on
-		c.ls.front.Tell(j, refusal.Other, "", seat.ErrElsewhere.Error())
-		count(&c.ls.srv.stats.refused)
-		c.putAck(j, packet.AnswerNotAllowed)
-		c.joining = nil
-		c.nc.ResumeRead()
-		c.nc.Again()
+	case c.proxies != nil:
+		c.bindElsewhere(j, clientID)
+	default:
+		c.refuseElsewhere(j)
 	}
 	return false
+}
+
+// refuseElsewhere refuses a bind that cannot be passed on to its shard.
+func (c *conn) refuseElsewhere(j *joining) {
+	c.ls.front.Tell(j, refusal.Other, "", seat.ErrElsewhere.Error())
+	if c.inner || len(c.binds) == 0 || len(c.binds) == 1 && c.find(j.appID) != nil { // the user changes: a new connection will do
+		c.close(seat.ErrElsewhere)
+		return
+	}
+	count(&c.ls.srv.stats.refused) // the other binds go on
+	c.putAck(j, packet.AnswerNotAllowed)
+	c.joining = nil
+	c.readOn()
 }

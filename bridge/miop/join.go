@@ -41,13 +41,14 @@ type joining struct {
 // onBind handles Bind and Rebind. The answer follows in onConnected.
 func (c *conn) onBind(f *packet.Frame, kind packet.Opcode) error {
 	srv := c.ls.srv
-	if len(c.binds) == 0 && c.ls.front.TurnsAway(c) {
+	if len(c.binds) == 0 && !c.inner && c.ls.front.TurnsAway(c) {
 		c.close(login.ErrOverloaded)
 		return nil
 	}
 	if c.tried++; c.tried > maxTried {
 		return faultBinds
 	}
+	c.keepBind(f)
 	j := &joining{c: c, srv: srv, from: c.from, version: f.Version, rebind: kind == packet.Rebind}
 	j.Request = c.from.Request(c.nc)
 	if j.rebind {
@@ -253,7 +254,7 @@ func (c *conn) enter(j *joining, id *broker.Identity) {
 // does not end the connection when its Session is taken over.
 func (c *conn) replace(appID uint32, app *broker.App, clientID string) {
 	for _, b := range c.binds {
-		if b.appID == appID || b.session.App() == app && b.session.ClientID() == clientID {
+		if b.appID == appID || b.proxy == nil && b.session.App() == app && b.session.ClientID() == clientID {
 			b.replaced = true
 		}
 	}
@@ -262,7 +263,7 @@ func (c *conn) replace(appID uint32, app *broker.App, clientID string) {
 // owns reports whether the Session belongs to this connection.
 func (c *conn) owns(app *broker.App, clientID string) bool {
 	for _, b := range c.binds {
-		if b.session.App() == app && b.session.ClientID() == clientID {
+		if b.proxy == nil && b.session.App() == app && b.session.ClientID() == clientID {
 			return true
 		}
 	}
@@ -283,22 +284,48 @@ func (c *conn) onConnected(j *joining, b *bind, r broker.Connected) {
 		return
 	}
 	b.session, b.epoch, b.window = r.Session, r.Epoch, r.ReceiveMaximum
+	c.install(b, func() {
+		if b.ended != nil {
+			c.joining = nil
+			c.kick(b, b.ended)
+			return
+		}
+		count(&srv.stats.binds)
+		c.welcome(j)
+		b.session.Start(c.ls.scratch, b.epoch)
+	})
+}
+
+// install adds b to the connection, in place of the binds that are marked as replaced. It calls then when no more
+// messages for these can come.
+func (c *conn) install(b *bind, then func()) {
+	var elsewhere *bind // it has the appid of b, so there is one at most
 	for _, old := range c.binds {
-		if old.replaced {
-			c.drop(old)
-			old.session.Detach(c.ls.scratch, old.epoch, broker.Leave{Graceful: true, Reason: errReplaced})
+		if !old.replaced {
+			continue
+		}
+		if c.drop(old); old.proxy != nil {
+			elsewhere = old
+			continue
+		}
+		old.session.Detach(c.ls.scratch, old.epoch, broker.Leave{Graceful: true, Reason: errReplaced})
+		if c.inner {
+			c.putUnbindAck(5, old.appID, packet.AnswerOK)
 		}
 	}
 	c.binds = append(slices.Clip(c.binds), b)
-	c.joining = nil
-	if b.ended != nil {
-		c.kick(b, b.ended)
-		return
+	if elsewhere != nil {
+		elsewhere.proxy.unbind(elsewhere, true, then)
+	} else {
+		then()
 	}
-	count(&srv.stats.binds)
+}
+
+// welcome answers a bind that has its Session, and goes on with the client's frames.
+func (c *conn) welcome(j *joining) {
+	c.joining = nil
 	c.putAck(j, packet.AnswerOK)
 	c.armTimer()
-	b.session.Start(c.ls.scratch, b.epoch)
 	c.nc.ResumeRead()
 	c.nc.Again()
 }

@@ -101,7 +101,7 @@ func TestAuthenticator(t *testing.T) {
 			inBubble(t, cfg, func(t *testing.T, s *testServer) {
 				c := newClient(s)
 				c.do(tt.version, packet.Bind, []string{alice, "sign:00ff"}, tt.want...)
-				if tt.id != "" && !s.broker.App(tt.app).Connected(tt.id) {
+				if tt.id != "" && !s.connected(tt.app, tt.id) {
 					t.Errorf("%s of App %s is not connected", tt.id, tt.app)
 				}
 				if got == nil {

@@ -12,10 +12,7 @@ func (c *conn) onUnbind(f *packet.Frame) {
 	u, named := f.Props.Get("u")
 	if !named {
 		c.wonder(uncertainUnbindAll)
-		for len(c.binds) > 0 {
-			c.unbind(c.binds[0], f.Version)
-		}
-		c.closeUnbound()
+		c.unbindAll(f.Version)
 		return
 	}
 	user, appID, err := packet.ParseUser(u)
@@ -24,16 +21,37 @@ func (c *conn) onUnbind(f *packet.Frame) {
 		c.putUnbindAck(f.Version, appID, packet.AnswerUnknown)
 		return
 	}
-	c.unbind(b, f.Version)
-	c.closeUnbound()
+	if c.inner && f.Props.Has(propReplaced) {
+		c.drop(b)
+		b.session.Detach(c.ls.scratch, b.epoch, broker.Leave{Graceful: true, Reason: errReplaced})
+		c.putUnbindAck(f.Version, appID, packet.AnswerOK)
+		return
+	}
+	c.unbind(b, f.Version, c.closeUnbound)
 }
 
-// unbind ends the Session of a bind and answers the client.
-func (c *conn) unbind(b *bind, v packet.Version) {
+func (c *conn) unbindAll(v packet.Version) {
+	if len(c.binds) == 0 {
+		c.closeUnbound()
+		return
+	}
+	c.unbind(c.binds[0], v, func() { c.unbindAll(v) })
+}
+
+// unbind ends the Session of a bind, answers the client, and calls then.
+func (c *conn) unbind(b *bind, v packet.Version, then func()) {
+	answer := func() {
+		c.putUnbindAck(v, b.appID, packet.AnswerOK)
+		then()
+	}
+	if b.proxy != nil {
+		b.proxy.unbind(b, false, answer)
+		return
+	}
 	c.drop(b)
 	ended := uint32(0)
 	b.session.Detach(c.ls.scratch, b.epoch, broker.Leave{Graceful: true, Expiry: &ended, Reason: errUnbound})
-	c.putUnbindAck(v, b.appID, packet.AnswerOK)
+	answer()
 }
 
 func (c *conn) putUnbindAck(v packet.Version, appID uint32, r uint64) {
@@ -42,7 +60,7 @@ func (c *conn) putUnbindAck(v packet.Version, appID uint32, r uint64) {
 
 // closeUnbound closes a connection without binds, unless it is still within BindTimeout.
 func (c *conn) closeUnbound() {
-	if len(c.binds) == 0 && c.nc.Now() >= c.opened+c.ls.srv.cfg.BindTimeout {
+	if len(c.binds) == 0 && !c.inner && c.nc.Now() >= c.opened+c.ls.srv.cfg.BindTimeout {
 		c.close(errUnbound)
 		return
 	}
@@ -53,8 +71,14 @@ func (c *conn) closeUnbound() {
 func (c *conn) detachAll(reason error) {
 	binds := c.binds
 	c.binds = nil
+	for _, p := range c.proxies.each() {
+		p.end = reason
+		p.post()
+	}
 	for _, b := range binds {
-		b.gone = true
+		if b.gone = true; b.proxy != nil {
+			continue
+		}
 		c.ls.srv.cfg.Logger.Debug("disconnected", "client_id", b.session.ClientID(), "reason", reason)
 		b.session.Detach(c.ls.scratch, b.epoch, broker.Leave{Reason: reason})
 	}

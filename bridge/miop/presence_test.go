@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -53,7 +54,7 @@ func TestObservers(t *testing.T) {
 		synctest.Wait()
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		if want := []string{
+		want := []string{
 			"+ default m:alice alice miop 5 at miop://here",
 			"+ default m:bob bob miop 6 at miop://here",
 			"- m:alice graceful=true ended=true: client has unbound",
@@ -64,7 +65,14 @@ func TestObservers(t *testing.T) {
 			"+ default m:carol carol miop 5 at miop://here",
 			"- m:alice graceful=true ended=false: another bind has taken the place",
 			"- m:carol graceful=false ended=false: opcode has no wire form",
-		}; !slices.Equal(o.seen, want) {
+		}
+		if s.broker.Cluster != nil { // each shard tells its events by itself
+			user := func(event string) string { return event[strings.Index(event, " m:"):][:6] }
+			byUser := func(a, b string) int { return strings.Compare(user(a), user(b)) }
+			slices.SortStableFunc(o.seen, byUser)
+			slices.SortStableFunc(want, byUser)
+		}
+		if !slices.Equal(o.seen, want) {
 			t.Errorf("got\n%q\nwant\n%q", o.seen, want)
 		}
 	})

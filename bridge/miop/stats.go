@@ -123,6 +123,9 @@ func count(n *atomic.Uint64) { n.Add(1) }
 
 // wonder counts and logs an uncertain event.
 func (c *conn) wonder(u uncertain) {
+	if c.inner { // the outer front has seen the same
+		return
+	}
 	count(&c.ls.srv.stats.uncertain[u])
 	log := c.ls.srv.cfg.Logger
 	if !log.Enabled(context.Background(), slog.LevelDebug) { // checked first, because some of these come with every message

@@ -27,7 +27,7 @@ func (c *conn) silence() time.Duration {
 }
 
 // due returns the next deadline of the connection in loop time, and the error with which the
-// connection is then closed. A nil error does not close it.
+// connection is then closed. A nil error does not close it. at is 0 if there is no deadline.
 func (c *conn) due() (at time.Duration, err error) {
 	sooner := func(t time.Duration, why error) {
 		if at == 0 || t < at {
@@ -38,9 +38,11 @@ func (c *conn) due() (at time.Duration, err error) {
 	if c.state == awaitFrame {
 		sooner(c.opened+cfg.FrameTimeout, errFrameTimeout)
 	}
-	if len(c.binds) == 0 {
+	switch {
+	case c.inner: // the outer front sees to that
+	case len(c.binds) == 0:
 		sooner(c.opened+cfg.BindTimeout, errBindTimeout)
-	} else {
+	default:
 		sooner(c.heard+c.silence(), errKeepAlive)
 	}
 	if at := c.slowed.Until(); at != 0 {
@@ -59,8 +61,9 @@ func (c *conn) due() (at time.Duration, err error) {
 
 // armTimer sets the timer for the next deadline.
 func (c *conn) armTimer() {
-	at, _ := c.due()
-	c.nc.SetTimer(max(at-c.nc.Now(), 1))
+	if at, _ := c.due(); at != 0 {
+		c.nc.SetTimer(max(at-c.nc.Now(), 1))
+	}
 }
 
 // OnTimer implements netloop.Handler.
@@ -81,7 +84,7 @@ func (c *conn) OnTimer(nc *netloop.Conn) {
 	}
 	c.look(now)
 	at, err := c.due()
-	if at > now {
+	if at > now || at == 0 {
 		c.armTimer()
 		return
 	}

@@ -1,6 +1,7 @@
 package miop
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -56,6 +57,10 @@ func (c *conn) onUpload(f *packet.Frame) error {
 	up := upload{c: c, version: f.Version, size: len(f.Data), ack: string(ack), hasAck: hasAck}
 	b := c.uploader(f.Props)
 	switch {
+	case b != nil && b.proxy != nil:
+		b.proxy.uploads++
+		b.proxy.send(f)
+		return nil
 	case b == nil:
 		c.ls.front.Tell(c, refusal.Publish, uploadTopic, whyUploader)
 		up.worst = broker.QuotaExceeded
@@ -186,6 +191,21 @@ func (p *part) Run(*netloop.Loop) {
 	if c.state != closed {
 		c.ls.front.TellResult(c, up.worst, uploadTopic)
 		up.answer()
+		c.uploaded()
+	}
+}
+
+// uploading reports whether uploads wait for their answer in a cluster. There all of them do for a moment, and an
+// Unbind that overtook them might close the connection first.
+func (c *conn) uploading() bool {
+	return c.ls.srv.cfg.Peers != nil &&
+		(c.uploads != login.Waiting{} || slices.ContainsFunc(c.proxies.each(), func(p *proxy) bool { return p.uploads > 0 }))
+}
+
+// uploaded follows the answer to an upload that has waited.
+func (c *conn) uploaded() {
+	if c.leaving {
+		c.readOn()
 	}
 }
 

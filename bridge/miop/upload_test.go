@@ -2,7 +2,6 @@ package miop
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 // subscriber is a client of the broker that either accepts all messages or none.
 type subscriber struct {
 	session *broker.Session
+	scratch *broker.Scratch
 	epoch   uint64
 
 	// guarded by mu
@@ -31,19 +31,18 @@ func subscribe(s *testServer, app, filter string, full bool) *subscriber {
 	s.t.Helper()
 	sub := &subscriber{full: full}
 	connected := make(chan broker.Connected, 1)
-	s.broker.Connect(s.scratch, &broker.Connect{App: s.broker.App(app), ClientID: "subscriber", Link: sub},
-		func(r broker.Connected) { connected <- r })
+	b := s.broker.Home("subscriber")
+	sub.scratch = b.NewScratch(nil)
+	b.Connect(sub.scratch, &broker.Connect{
+		App: b.App(app), ClientID: "subscriber", Link: sub, Subscriptions: []broker.Subscribe{{TopicFilter: filter, Options: 1}},
+	}, func(r broker.Connected) { connected <- r })
 	r := <-connected
 	if r.Err != nil {
 		s.t.Fatal(r.Err)
 	}
 	sub.session, sub.epoch = r.Session, r.Epoch
-	sub.session.Start(s.scratch, sub.epoch)
-	errs, _, err := r.Session.Subscribe(s.scratch, r.Epoch, []broker.Subscribe{{TopicFilter: filter, Options: 1}}, nil)
-	if err := errors.Join(append(errs, err)...); err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { sub.session.Detach(s.scratch, sub.epoch, broker.Leave{}) })
+	sub.session.Start(sub.scratch, sub.epoch)
+	s.t.Cleanup(func() { sub.session.Detach(sub.scratch, sub.epoch, broker.Leave{}) })
 	return sub
 }
 
@@ -173,11 +172,11 @@ func TestUploadsWait(t *testing.T) {
 			c.expect(fmt.Sprintf("UploadDataAck ack:%d r:1", login.MaxWaiting+1+i))
 		}
 		c.quiet()
-		if n := s.broker.App("miop-7").Connected("m:alice"); !n {
+		if n := s.connected("miop-7", "m:alice"); !n {
 			t.Fatal("alice is gone")
 		}
 		sub.open()
-		sub.session.Resume(s.scratch, sub.epoch)
+		sub.session.Resume(sub.scratch, sub.epoch)
 		for i := range login.MaxWaiting {
 			c.expect(fmt.Sprintf("UploadDataAck ack:%d r:0", i+1))
 		}

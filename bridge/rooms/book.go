@@ -34,6 +34,7 @@ type book struct {
 	largest      int // size of the largest message that is kept
 	keep         time.Duration
 	mostDeserted int
+	reporter     *reporter // nil on a single node
 
 	known atomic.Int32 // number of known rooms
 
@@ -55,6 +56,10 @@ type Room struct {
 
 	members, registered atomic.Int32 // number of members, and of registered users among them
 
+	// In a cluster.
+	otherMembers, otherRegistered atomic.Int32 // the sums of shares
+	complete                      atomic.Bool  // the other shards have been asked for their shares
+
 	// guarded by the book's mu
 	holders  int       // number of connections that are members or get the messages
 	kept     list.List // of *keptMessage, in order of arrival
@@ -63,6 +68,7 @@ type Room struct {
 	numbers  numbering
 	left     time.Time     // time at which the last holder left
 	place    *list.Element // element of deserted; nil while there are holders
+	shares   []share       // of other shards
 }
 
 // Counts says how many clients are in a room, and which message is the newest.
@@ -73,7 +79,17 @@ type Counts struct {
 }
 
 // Counts returns the present counts.
-func (r *Room) Counts() Counts { return Counts{r.members.Load(), r.registered.Load(), r.newest.Load()} }
+func (r *Room) Counts() Counts {
+	n := r.ownCounts()
+	n.Members += r.otherMembers.Load()
+	n.Registered += r.otherRegistered.Load()
+	return n
+}
+
+// ownCounts is Counts without the members in other shards.
+func (r *Room) ownCounts() Counts {
+	return Counts{r.members.Load(), r.registered.Load(), r.newest.Load()}
+}
 
 // keptMessage is a recent message of a room.
 type keptMessage struct {
@@ -123,9 +139,7 @@ func (b *book) Passes(a *broker.App, m *broker.Message) {
 	if b.known.Load() == 0 {
 		return
 	}
-	b.mu.RLock()
-	r := b.rooms[roomKey{a, m.TopicName}]
-	b.mu.RUnlock()
+	r := b.room(roomKey{a, m.TopicName})
 	if r == nil {
 		return
 	}
@@ -194,11 +208,21 @@ func (b *book) sweep(now time.Time) {
 		b.drop(e.Value.(*keptMessage))
 	}
 	for e := b.deserted.Front(); e != nil && (now.Sub(e.Value.(*Room).left) >= b.keep || b.deserted.Len() > b.mostDeserted); e = b.deserted.Front() {
-		b.forget(e.Value.(*Room))
+		if r := e.Value.(*Room); r.heldElsewhere() && b.deserted.Len() <= b.mostDeserted {
+			b.renew(r, now)
+		} else {
+			b.forget(r)
+		}
 	}
 	if b.lost.young != nil && now.Sub(b.lost.since) >= 2*b.keep {
 		b.lost = lostMembers{}
 	}
+}
+
+// renew treats a room without holders as if the last one had left now. mu must be held.
+func (b *book) renew(r *Room, now time.Time) {
+	r.left = now
+	b.deserted.MoveToBack(r.place)
 }
 
 // forget removes a room without holders. mu must be held.
@@ -211,6 +235,7 @@ func (b *book) forget(r *Room) {
 	}
 	delete(b.rooms, r.key)
 	b.known.Add(-1)
+	b.reporter.markLocked(r.key)
 }
 
 // wind starts a timer, so that old messages are dropped even if no new ones arrive. mu must be
@@ -264,6 +289,7 @@ func (b *book) release(r *Room) {
 	now := b.clock.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.reporter.markLocked(r.key)
 	if r.holders--; r.holders > 0 {
 		return
 	}
@@ -285,12 +311,17 @@ func (r *Room) enter(members, registered int) {
 
 // count returns the counts of a room. They are zero if it is not known.
 func (b *book) count(key roomKey) (n Counts) {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	if r := b.rooms[key]; r != nil {
+	if r := b.room(key); r != nil {
 		n = r.Counts()
 	}
 	return n
+}
+
+// room returns a known room, or nil.
+func (b *book) room(key roomKey) *Room {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	return b.rooms[key]
 }
 
 // size returns the total size of the kept messages in bytes.

@@ -34,3 +34,26 @@ func (n *numbering) believe(id, newest uint32, now time.Time, span time.Duration
 	}
 	return late, true
 }
+
+// recent returns the largest number that is still remembered, or 0.
+func (n *numbering) recent(now time.Time, span time.Duration) uint32 {
+	switch age := now.Sub(n.since); {
+	case age >= 2*span:
+		return 0
+	case age >= span:
+		return n.young
+	}
+	return max(n.young, n.old)
+}
+
+// learn takes over the largest and the recent number of another shard, which may have known the room for longer.
+// newest is the largest number so far, and learn returns the new one.
+func (n *numbering) learn(largest, recent, newest uint32, now time.Time) uint32 {
+	switch {
+	case largest > 0 && newest == 0:
+		n.old, n.since = recent, now
+	case largest <= newest, largest-newest > mostJump:
+		return newest
+	}
+	return largest
+}

@@ -13,6 +13,9 @@
 //	Member.Deliver, Take         the messages for the client, in a bounded queue
 //	Member.Lost, Leave           the end of the connection
 //	Rooms.Find                   a kept message
+//
+// In a cluster, each shard has Rooms of its own. They tell each other how many members they have
+// (reports.go), and ask each other for messages that they lack (lookup.go).
 package rooms
 
 import (
@@ -21,6 +24,7 @@ import (
 
 	"github.com/holdfast-mqtt/holdfast/bridge"
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
 )
 
 // Config holds the settings of Rooms. All of them are required, except the hooks.
@@ -51,6 +55,10 @@ type Config struct {
 	KeptFor time.Duration
 	// MaxKept is the size of the largest message that is kept, in bytes, as Message.Size says.
 	MaxKept int
+	// Peers leads to the other shards of a cluster. It is nil on a single node. The caller closes it before the Rooms.
+	Peers *peers.Peers
+	// Encode makes the form for clients of a kept message that another shard asks for. Only Peers need it.
+	Encode func(m *broker.Message, number uint32, n Counts, arrived int64) []byte
 }
 
 // Rooms holds the chat rooms of a node. It is safe for concurrent use.
@@ -65,6 +73,10 @@ type Rooms struct {
 func New(cfg Config) *Rooms {
 	r := &Rooms{cfg: cfg}
 	r.book, r.desk = newBook(r), newDesk(r)
+	if cfg.Peers != nil {
+		r.book.reporter = newReporter(r.book, &r.cfg)
+		callLookUp.Serve(cfg.Peers, r.answerLookup)
+	}
 	return r
 }
 

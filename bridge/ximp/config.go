@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker"
 	"github.com/holdfast-mqtt/holdfast/broker/login"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
 )
 
 // Config holds the settings of a Server. Fields that are zero have the default value.
@@ -92,6 +93,8 @@ type Config struct {
 	Elsewhere []string
 	// ElsewherePort is the port for these addresses. 0 means that clients are told none.
 	ElsewherePort uint16
+	// Peers leads to the other shards of a cluster. Only package node can set it. The Server closes it.
+	Peers *peers.Peers
 }
 
 // rooms returns the settings for chat rooms.
@@ -100,7 +103,7 @@ func (c *Config) rooms() rooms.Config {
 		Broker: c.Broker, Admitter: c.RoomAdmitter, QuitObserver: c.RoomQuitObserver, Timeout: c.RoomTimeout, Workers: c.RoomWorkers,
 		MaxJoins: c.MaxRoomJoins, MaxQuits: c.MaxRoomQuits, MaxRooms: c.MaxRooms, MaxQueue: c.MaxRoomQueue,
 		KeptMessages: c.KeptMessages, KeptRoomBytes: c.KeptRoomBytes, KeptBytes: c.KeptBytes, KeptFor: c.KeptFor,
-		MaxKept: packet.MaxPage - infoOverhead,
+		MaxKept: packet.MaxPage - infoOverhead, Peers: c.Peers, Encode: encodeKept,
 	}
 }
 

@@ -60,6 +60,7 @@ type conn struct {
 	answered bool    // something was sent, so the next packet has no magic
 	fetched  bool    // the Session knows that the client has fetched messages
 	pulled   kindSet // inboxes that the client has pulled
+	asking   uint8   // number of answers that wait for other shards
 
 	// guarded by mu, which may be taken while the Session's lock is held. The bools come first,
 	// where they need no padding
@@ -76,6 +77,7 @@ type conn struct {
 type rare struct {
 	pace     *login.Pace   // nil if there is no limit for publishing; nothing is read during a pause
 	waiting  []waitingPull // pulls that cannot be answered yet
+	next     func()        // handles a request that waits for the results of publishes
 	futile   futility
 	progress login.Progress // in a large packet
 }
@@ -90,7 +92,7 @@ func (c *conn) more() *rare {
 
 // relax frees c.rare if it is empty.
 func (c *conn) relax() {
-	if r := c.rare; r != nil && r.pace == nil && len(r.waiting) == 0 && r.futile.n == 0 && r.progress == 0 {
+	if r := c.rare; r != nil && r.pace == nil && len(r.waiting) == 0 && r.futile.n == 0 && r.progress == 0 && r.next == nil {
 		c.rare = nil
 	}
 }

@@ -101,6 +101,10 @@ func (c *conn) answerLogin(n *pendingLogin) (next packet.Key) {
 // onLogout ends the Session. The client should then close the connection. If it does not, the
 // server does after logoutWait.
 func (c *conn) onLogout(sn uint64) {
+	if c.publishing() {
+		c.afterPublishing(func() { c.onLogout(sn) })
+		return
+	}
 	none := uint32(0)
 	c.loseRooms(errLoggedOut)
 	c.leaveRooms()

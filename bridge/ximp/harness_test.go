@@ -12,7 +12,9 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker"
 	mqtt "github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
-	"github.com/holdfast-mqtt/holdfast/internal/memnet"
+	"github.com/holdfast-mqtt/holdfast/cluster/shard"
+	"github.com/holdfast-mqtt/holdfast/internal/peers"
+	"github.com/holdfast-mqtt/holdfast/internal/shardtest"
 	"github.com/holdfast-mqtt/holdfast/internal/wiretest"
 	"github.com/holdfast-mqtt/holdfast/storage/memory"
 )
@@ -26,23 +28,35 @@ type setup struct {
 	broker   broker.Config
 	ximp     Config
 	listener Listener
-	web      bool // connections are WebSockets
+	web      bool      // connections are WebSockets
+	cluster  bool      // three nodes, even if shardtest does not want them
+	older    shard.Set // shards whose front has no Peers
 }
 
-// testServer is a complete server. If loop.Portable is set, it uses memnet and may run in a
-// synctest bubble. Otherwise it uses loopback.
+// testServer is a complete server, or a cluster of them. If loop.Portable is set, it uses memnet and
+// may run in a synctest bubble. Otherwise it uses loopback.
 type testServer struct {
 	t       testing.TB
-	engine  *netloop.Engine
-	broker  *broker.Broker
+	engine  *netloop.Engine // in a cluster, that of the node for the first connection
+	broker  shardtest.Brokers
 	store   broker.Store
-	ximp    *Server
+	ximp    servers
 	sc      *broker.Scratch
-	dial    func() net.Conn
-	addr    string // address of the loopback listener
+	handler func(*netloop.Conn) netloop.Handler // for listeners of engine
+	dial    func() net.Conn                     // reaches the nodes in turn
+	addr    string                              // address of the loopback listener of engine
+	bubble  bool
 	stopped bool
 	ending  sync.WaitGroup // a shutdown that a test has started
 }
+
+// servers are the fronts of a testServer.
+type servers []*Server
+
+func (all servers) Stats() Stats { return shardtest.Sum(all, (*Server).Stats) }
+
+// alice is the client of most tests.
+const alice = "x:alice:mobile:d"
 
 // pass lets d pass in a synctest bubble, where that takes no real time.
 func pass(d time.Duration) { time.Sleep(d) }
@@ -59,58 +73,47 @@ func inBubble(t *testing.T, cfg setup, f func(s *testServer)) {
 // newServer starts a server. The end of the test shuts it down.
 func newServer(t testing.TB, cfg setup) *testServer {
 	t.Helper()
-	s := &testServer{t: t}
+	s := &testServer{t: t, bubble: cfg.loop.Portable}
 	if cfg.broker.Store == nil {
 		cfg.broker.Store = memory.New()
 	}
 	if cfg.loop.Loops == 0 {
 		cfg.loop.Loops = 2
 	}
-	var err error
-	if s.engine, err = netloop.New(cfg.loop); err != nil {
-		t.Fatal(err)
-	}
 	s.store = cfg.broker.Store
-	s.broker = broker.New(cfg.broker)
-	if err := s.broker.Restore(nil); err != nil {
-		t.Fatal(err)
-	}
-	s.sc = s.broker.NewScratch(nil)
-	cfg.ximp.Broker = s.broker
-	s.ximp = NewServer(cfg.ximp, s.engine)
-	t.Cleanup(s.shutdown)
-	var ln net.Listener
-	if cfg.loop.Portable {
-		m := memnet.Listen("broker")
-		ln = m
-		s.dial = func() net.Conn {
-			nc, err := m.Dial(context.Background())
-			if err != nil {
-				t.Fatal(err)
-			}
-			return nc
+	newFront := func(b *broker.Broker, e *netloop.Engine, sh *peers.Shard) shardtest.Front {
+		if sh != nil && cfg.older.Has(sh.Tenure.Shard) {
+			sh = nil
 		}
+		cfg.ximp.Broker, cfg.ximp.Peers = b, sh.Front("", "")
+		srv := NewServer(cfg.ximp, e)
+		s.ximp = append(s.ximp, srv)
+		return shardtest.Front{NewHandler: srv.HandlerOf(&cfg.listener), Stop: srv.Stop, Close: srv.Close}
+	}
+	var nodes []*shardtest.Node
+	if cfg.cluster || shardtest.Wanted() {
+		c := shardtest.Start(t, shardtest.Config{Loop: cfg.loop, Broker: cfg.broker, Client: alice, NewFront: newFront})
+		s.broker, nodes = c.Brokers(), c.Nodes()
 	} else {
-		if ln, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		e, err := netloop.New(cfg.loop)
+		if err != nil {
 			t.Fatal(err)
 		}
-		s.addr = ln.Addr().String()
-		s.dial = func() net.Conn {
-			nc, err := net.Dial("tcp", s.addr)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return nc
+		s.broker.Broker = broker.New(cfg.broker)
+		if err := s.broker.Restore(nil); err != nil {
+			t.Fatal(err)
 		}
+		nodes = append(nodes, &shardtest.Node{Engine: e, NewHandler: newFront(s.broker.Broker, e, nil).NewHandler})
 	}
-	lc := netloop.ListenConfig{NewHandler: s.ximp.HandlerOf(&cfg.listener)}
+	s.engine, s.handler, s.sc = nodes[0].Engine, nodes[0].NewHandler, s.broker.NewScratch(nil)
+	t.Cleanup(s.shutdown)
+	var lc netloop.ListenConfig
 	if cfg.web {
 		lc.Bare = []netloop.Protocol{{Name: "ximp", Match: Match, Text: true}, {Name: "ximp text", Match: MatchText, Text: true}}
-		plain := s.dial
-		s.dial = func() net.Conn { return upgrade(t, plain()) }
 	}
-	if _, err := s.engine.ListenWith(ln, lc); err != nil {
-		t.Fatal(err)
+	s.dial, s.addr = shardtest.Listen(t, nodes, lc, cfg.loop.Portable)
+	if plain := s.dial; cfg.web {
+		s.dial = func() net.Conn { return upgrade(t, plain()) }
 	}
 	return s
 }
@@ -121,14 +124,18 @@ func (s *testServer) shutdown() {
 		return
 	}
 	s.stopped = true
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	s.ximp.Stop()
-	if err := s.engine.Shutdown(ctx); err != nil {
-		s.t.Errorf("shutdown: %v", err)
+	if c := s.broker.Cluster; c != nil {
+		c.Close()
+	} else {
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		s.ximp[0].Stop()
+		if err := s.engine.Shutdown(ctx); err != nil {
+			s.t.Errorf("shutdown: %v", err)
+		}
+		s.ximp[0].Close()
+		s.broker.Close()
 	}
-	s.ximp.Close()
-	s.broker.Close()
 	if st := s.broker.Stats(); st.Connected != 0 || st.Waiting != 0 {
 		s.t.Errorf("after shutdown %d Sessions are connected and %d publishes wait, want none", st.Connected, st.Waiting)
 	}
@@ -165,12 +172,20 @@ const (
 func (s *testServer) publishMessage(m *broker.Message) {
 	s.t.Helper()
 	done := make(told, 1)
-	r := s.broker.Publish(s.sc, &broker.Publish{App: s.broker.App(testApp), Message: m, Deferrer: done})
+	b, sc := s.broker.Broker, s.sc
+	if s.broker.Cluster != nil {
+		b = s.broker.Home(shardtest.Publisher)
+		sc = b.NewScratch(nil)
+	}
+	r := b.Publish(sc, &broker.Publish{App: b.App(testApp), Message: m, Deferrer: done})
 	if r == broker.Pending {
 		r = <-done
 	}
 	if !r.OK() {
 		s.t.Fatalf("publish to %s: got result %d, want it accepted", m.TopicName, r)
+	}
+	if s.broker.Cluster != nil && s.bubble && m.QoS == 0 { // nothing else says that it has arrived
+		synctest.Wait()
 	}
 }
 

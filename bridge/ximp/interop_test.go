@@ -47,8 +47,7 @@ func TestClient(t *testing.T) {
 		{name: "text form, answers too", scheme: "wss", text: true, answers: true, plain: true},
 	} {
 		t.Run(tr.name, func(t *testing.T) {
-			s := newServer(t, setup{})
-			newInterop(t, s, tr).story()
+			newInterop(t, Config{}, tr).story()
 		})
 	}
 }
@@ -62,7 +61,7 @@ type interop struct {
 	options ximpclient.Options
 }
 
-func newInterop(t *testing.T, s *testServer, tr transport) *interop {
+func newInterop(t *testing.T, cfg Config, tr transport) *interop {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +72,8 @@ func newInterop(t *testing.T, s *testServer, tr transport) *interop {
 	rules := *from.Rules
 	rules.TextAnswers = tr.answers
 	from.Rules = &rules
-	handler := s.ximp.HandlerOf(&from)
+	s := newServer(t, setup{ximp: cfg, listener: from})
+	handler := s.handler
 	protocols := []netloop.Protocol{
 		{Name: "ximp", Match: Match, NewHandler: handler, Text: true},
 		{Name: "ximp text", Match: MatchText, NewHandler: handler, Text: true},
@@ -237,8 +237,7 @@ func (i *interop) rooms(alice, bob *ximpclient.Client) {
 
 // TestClientRefused: a refused client learns the reason.
 func TestClientRefused(t *testing.T) {
-	s := newServer(t, setup{})
-	i := newInterop(t, s, transport{scheme: "ximp", version: 1})
+	i := newInterop(t, Config{}, transport{scheme: "ximp", version: 1})
 	o := i.options
 	o.User, o.VerfSalt = "alice", "another salt"
 	if _, err := ximpclient.Dial(i.ctx, o); !isCode(err, packet.CodeParameter) && !isCode(err, packet.CodeCredentials) {
@@ -256,11 +255,10 @@ func TestClientRefused(t *testing.T) {
 
 // TestClientMoves: a server that shuts down tells its clients where to connect.
 func TestClientMoves(t *testing.T) {
-	s := newServer(t, setup{ximp: Config{Elsewhere: []string{"192.0.2.7"}, ElsewherePort: 1885, DrainWait: time.Millisecond}})
-	i := newInterop(t, s, transport{scheme: "ximp", version: 1})
+	i := newInterop(t, Config{Elsewhere: []string{"192.0.2.7"}, ElsewherePort: 1885, DrainWait: time.Millisecond}, transport{scheme: "ximp", version: 1})
 	alice := i.dial("alice", "phone")
 	var stopping sync.WaitGroup
-	stopping.Go(s.shutdown)
+	stopping.Go(i.s.shutdown)
 	defer stopping.Wait()
 	e := i.event(alice, false)
 	if n := e.Message.Notify; n == nil || n.ReConnect == nil || string(n.ReConnect.IP) != "192.0.2.7" || n.ReConnect.Port.Value != 1885 {

@@ -1,6 +1,8 @@
 package ximp
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"slices"
 	"strconv"
@@ -17,7 +19,10 @@ import (
 // requests into its calls, and roomtalk.go messages into packets.
 type inRooms struct {
 	*rooms.Member
-	gather time.Duration // owned by the loop: the loop time until which messages are collected
+
+	// owned by the loop
+	gather   time.Duration // the loop time until which messages are collected
+	settling int           // number of answers that wait for other shards; messages wait behind them
 }
 
 // rooms returns c.inRooms and creates it if necessary.
@@ -54,7 +59,7 @@ func (c *conn) roomsDue() time.Duration {
 		return 0
 	}
 	at := in.Due()
-	if in.Waits() && in.gather > 0 && (at == 0 || in.gather < at) {
+	if in.Waits() && in.settling == 0 && in.gather > 0 && (at == 0 || in.gather < at) {
 		at = in.gather
 	}
 	return at
@@ -97,14 +102,19 @@ func (c *conn) onRoom(sn uint64, raw []byte, size int) {
 		c.refuse(sn, packet.CodeParameter, packet.CodeParameter.String())
 		return
 	}
-	up, id := p.Up, p.RoomID
+	if p.Up.Payload != packet.RoomSend && c.publishing() {
+		raw = bytes.Clone(raw)
+		c.afterPublishing(func() { c.onRoom(sn, raw, size) })
+		return
+	}
+	up, id := p.Up, bytes.Clone(p.RoomID) // the answer may be sent later
 	switch {
 	case up.Payload == packet.RoomJoin && up.Join != nil && len(up.Join.RoomID) > 0:
 		c.rooms().Join(c.nc.Now(), sn, c.roomEntry(string(id), up.Join))
 		c.arm()
 	case up.Payload == packet.RoomQuit && up.Quit != nil && len(up.Quit.RoomID) > 0:
 		c.rooms().Quit(string(id))
-		c.putRoom(sn, id, &packet.RoomDown{Quit: &packet.RoomAnswer{Room: &packet.Room{RoomID: id}}, Payload: up.Payload})
+		c.putSettled(sn, id, string(id), &packet.RoomDown{Quit: &packet.RoomAnswer{Room: &packet.Room{RoomID: id}}, Payload: up.Payload})
 	case up.Payload == packet.RoomQuery && up.Query != nil && len(up.Query.RoomID) > 0:
 		c.queryRoom(sn, id)
 	case up.Payload == packet.RoomSubscribe && up.Subscribe != nil && isRoomID(up.Subscribe.RoomID):
@@ -130,9 +140,43 @@ func (c *conn) putRoom(sn uint64, id []byte, d *packet.RoomDown) {
 	}))
 }
 
+// putSettled is putRoom for a request that has changed a room. In a cluster, the answer and the client's
+// later packets wait until the other shards know the change.
+func (c *conn) putSettled(sn uint64, id []byte, room string, d *packet.RoomDown) {
+	in := c.rooms()
+	waits := in.Settle(room, func() {
+		if in.settling--; c.state == closed {
+			return
+		}
+		c.putRoom(sn, id, d)
+		c.resume()
+		if c.state == loggedIn {
+			c.speak()
+			c.arm()
+		}
+	})
+	if !waits {
+		c.putRoom(sn, id, d)
+		return
+	}
+	in.settling++
+	c.pause()
+}
+
 // queryRoom answers with the number of members in a room.
 func (c *conn) queryRoom(sn uint64, id []byte) {
-	n := c.rooms().Counts(string(id))
+	count := c.rooms().CountElsewhere(string(id))
+	if count == nil {
+		c.putCounts(sn, id, c.rooms().Counts(string(id)))
+		return
+	}
+	c.askPeers(sn, func(ctx context.Context) func() {
+		n := count(ctx)
+		return func() { c.putCounts(sn, id, n) }
+	})
+}
+
+func (c *conn) putCounts(sn uint64, id []byte, n rooms.Counts) {
 	if n.Members == 0 {
 		c.answerError(sn, packet.CodeRefused, "no such room")
 		return
@@ -144,11 +188,13 @@ func (c *conn) queryRoom(sn uint64, id []byte) {
 
 // subscribeRoom turns the messages of a room on or off.
 func (c *conn) subscribeRoom(sn uint64, outer []byte, s *packet.RoomSubscription) {
+	s.RoomID = bytes.Clone(s.RoomID)
 	d := &packet.RoomDown{Payload: packet.RoomSubscribe, Subscribe: s}
-	if s.On.Value {
-		d.Result = c.rooms().Listen(string(s.RoomID))
-	} else {
+	if !s.On.Value {
 		c.rooms().Ignore(string(s.RoomID))
+	} else if d.Result = c.rooms().Listen(string(s.RoomID)); d.Result == 0 {
+		c.putSettled(sn, outer, string(s.RoomID), d)
+		return
 	}
 	c.putRoom(sn, outer, d)
 }
@@ -205,6 +251,8 @@ func (c *conn) Joined(sn uint64, name string, a rooms.Answer) {
 			RoomID: id, Version: packet.Some(uint64(0)), MaxID: packet.Some(uint64(0)), Type: []byte{},
 			Properties: memberCounts(rooms.Counts{}), Members: []packet.RoomUser{{UserID: []byte(c.user)}}, PartnerData: a.PartnerData,
 		}
+		c.putSettled(sn, id, name, d)
+		return
 	}
 	c.putRoom(sn, id, d)
 }

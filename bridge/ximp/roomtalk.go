@@ -36,7 +36,7 @@ func (c *conn) speak() {
 	in := c.inRooms
 	c.mu.Unlock()
 	now := c.nc.Now()
-	if in == nil || !c.web && now < in.gather {
+	if in == nil || in.settling > 0 || !c.web && now < in.gather {
 		return
 	}
 	talk := in.Take()

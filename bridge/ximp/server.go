@@ -90,6 +90,9 @@ func NewServer(cfg Config, e *netloop.Engine) *Server {
 		srv.loops = append(srv.loops, &loopState{srv: srv, loop: l, scratch: srv.broker.NewScratch(l), front: login.Checker{Front: srv.front}})
 	}
 	srv.rooms = rooms.New(srv.cfg.rooms())
+	if cfg.Peers != nil {
+		srv.serveStatus()
+	}
 	return srv
 }
 
@@ -98,7 +101,10 @@ func (srv *Server) Stop() { srv.front.Stop() }
 
 // Close ends the server's own goroutines. Its connections must have ended. It blocks for up to a
 // second while hooks are told about the last quits.
-func (srv *Server) Close() { srv.rooms.Close() }
+func (srv *Server) Close() {
+	srv.cfg.Peers.Close()
+	srv.rooms.Close()
+}
 
 // HandlerOf returns a function that creates handlers for a listener's connections. from may be nil.
 func (srv *Server) HandlerOf(from *Listener) func(*netloop.Conn) netloop.Handler {

@@ -73,6 +73,13 @@ func (t *takeovers) wait(app, clientID string, now time.Duration) time.Duration 
 // Lags implements broker.Lagger.
 func (c *conn) Lags() bool { return c.nc.Lags() }
 
+// FinishInput implements broker.InputFinisher.
+func (c *conn) FinishInput(done func()) {
+	if !c.nc.Loop().PostFunc(func() { c.nc.CatchUp(func() bool { return c.asking > 0 }, done) }) {
+		go done() // the loop has stopped
+	}
+}
+
 // End implements broker.Link.
 func (c *conn) End(reason error) {
 	c.loseRooms(reason)

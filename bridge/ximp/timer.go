@@ -78,8 +78,9 @@ func (c *conn) OnTimer(nc *netloop.Conn) {
 			return
 		}
 		if c.rare != nil && c.rare.pace.Resume(now) {
-			c.heard = now
-			nc.ResumeRead()
+			if c.heard = now; c.asking == 0 {
+				nc.ResumeRead()
+			}
 		}
 	}
 	if nc.Paused() { // we have stopped reading, so silence proves nothing

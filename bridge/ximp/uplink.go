@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/bridge/rooms"
 	"github.com/holdfast-mqtt/holdfast/bridge/ximp/packet"
 	"github.com/holdfast-mqtt/holdfast/broker"
+	"github.com/holdfast-mqtt/holdfast/broker/login"
 	mqtt "github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 	"github.com/holdfast-mqtt/holdfast/broker/netloop"
 	"github.com/holdfast-mqtt/holdfast/broker/refusal"
@@ -48,6 +49,23 @@ func (u *uplink) Run(*netloop.Loop) {
 	r := broker.Result(u.result.Load())
 	u.c.ls.front.TellResult(u.c, r, "")
 	u.finish(r)
+	if c := u.c; c.rare != nil && c.rare.next != nil && !c.publishing() && c.state != closed {
+		next := c.rare.next
+		c.rare.next = nil
+		next()
+		c.resume()
+		c.relax()
+	}
+}
+
+// publishing reports whether publishes have yet to take effect in a cluster. A request that changes what the
+// client gets, or ends its Session, must not overtake them.
+func (c *conn) publishing() bool { return c.ls.srv.cfg.Peers != nil && c.uplinks != login.Waiting{} }
+
+// afterPublishing calls handle when all publishes have their result. Nothing is read until then.
+func (c *conn) afterPublishing(handle func()) {
+	c.more().next = handle
+	c.pause()
 }
 
 // finish answers the client.

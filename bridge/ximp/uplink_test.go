@@ -38,16 +38,18 @@ func (s *testServer) product(p *product, filter string) (leave func()) {
 	s.t.Helper()
 	p.got = make(chan broker.Message, 100)
 	done := make(chan broker.Connected, 1)
-	s.broker.Connect(s.sc, &broker.Connect{
-		App: s.broker.App(testApp), ClientID: "product", Link: p,
+	b := s.broker.Home("product")
+	sc := b.NewScratch(nil)
+	b.Connect(sc, &broker.Connect{
+		App: b.App(testApp), ClientID: "product", Link: p,
 		Subscriptions: []broker.Subscribe{{TopicFilter: filter, Options: topic.NewOptions(1, false, false, 0)}},
 	}, func(c broker.Connected) { done <- c })
 	c := <-done
 	if c.Err != nil {
 		s.t.Fatal(c.Err)
 	}
-	c.Session.Start(s.sc, c.Epoch)
-	return func() { c.Session.Detach(s.sc, c.Epoch, broker.Leave{}) }
+	c.Session.Start(sc, c.Epoch)
+	return func() { c.Session.Detach(sc, c.Epoch, broker.Leave{}) }
 }
 
 // userProperties returns the User Properties of m, in order.

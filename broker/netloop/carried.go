@@ -47,6 +47,14 @@ func (c *Conn) carriage() *carriage {
 	return c.nc.carriage
 }
 
+// Carrier returns what the connection was opened with by [Loop.Carry], or nil if it has a socket.
+func (c *Conn) Carrier() Carrier {
+	if k := c.carriage(); k != nil {
+		return k.Carrier
+	}
+	return nil
+}
+
 // Carry opens a connection without a socket, and calls OnOpen. It has no goroutine, and no buffer while
 // it is idle. Stats does not count it, and Shutdown does not wait for it. Only the loop may call Carry.
 func (l *Loop) Carry(by Carrier, from Origin, newHandler func(*Conn) Handler) *Carried {

@@ -140,6 +140,9 @@ func (g *guest) Direct() string {
 // Certificate returns the verified certificate of a client, at whichever node it has arrived, or nil if it
 // has none. Only the connection's loop may call it.
 func Certificate(nc *netloop.Conn) *x509.Certificate {
+	if b, ok := nc.Carrier().(branch); ok {
+		return b.certificate
+	}
 	if g, ok := nc.Handler().(*guest); ok && g.carrier != nil && g.carrier.certificate != "" {
 		cert, _ := x509.ParseCertificate([]byte(g.carrier.certificate)) // nil, if a door has sent nonsense
 		return cert
