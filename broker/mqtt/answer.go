@@ -140,6 +140,7 @@ type ackQueue struct {
 	bytes   int // of the waiting messages
 
 	parking
+	pipelining
 	ordering
 }
 
@@ -193,6 +194,7 @@ func (c *conn) Defer() broker.Completion {
 	if p.QoS == packet.ExactlyOnce {
 		d.qos2 = p.PacketID
 	}
+	c.acks.pipeline = c.ls.pub.Pipeline.ID
 	c.acks.unready++
 	c.acks.bytes += d.size
 	c.hold()
@@ -221,6 +223,7 @@ func (d *deferred) Run(*netloop.Loop) {
 	code := reasonOf(d.result)
 	if !d.result.OK() {
 		c.tellResult(d.result, d.name)
+		c.refuseParked(d.name, d.result)
 		switch {
 		case d.result == broker.Rejected && c.ls.srv.cfg.DisconnectForbidden:
 			c.closeForbidden(errNotAuthorized)

@@ -82,6 +82,9 @@ func (c *conn) park(f packet.Frame, raw []byte) {
 		q.parkedAt = 0
 	}
 	q.parked = append(q.parked, raw...)
+	if f.Type == packet.TypePublish {
+		q.parkings++
+	}
 	q.final, q.pubRels = f.Type == packet.TypeDisconnect, q.pubRels || f.Type == packet.TypePubRel
 	if q.final && c.takeLeave(f) == nil && c.graceful { // a malformed one is refused later, in its turn
 		c.session.DropWill(c.epoch)

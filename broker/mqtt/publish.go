@@ -20,6 +20,7 @@ func (c *conn) onPublish(f packet.Frame) error {
 	if err != nil {
 		return err
 	}
+	behind := c.behindRefusal(p, name)
 	if p.QoS > 0 && c.unanswered() >= c.ls.srv.cfg.ReceiveMaximum && c.version == packet.V5 {
 		return codedError(packet.ReceiveMaximumExceeded, "read PUBLISH", errReceiveMaximum) // v5 [MQTT-3.3.4-9]
 	}
@@ -31,6 +32,10 @@ func (c *conn) onPublish(f packet.Frame) error {
 		c.forbid(p.PacketID, p.QoS)
 		return nil
 	}
+	if !behind.OK() {
+		c.answer(p, name, behind)
+		return nil
+	}
 	m := c.message(p, name)
 	ls := c.ls
 	ls.pub = broker.Publish{App: c.session.App(), Message: m, Session: c.session, Epoch: c.epoch, Bridge: c.bridge}
@@ -40,7 +45,14 @@ func (c *conn) onPublish(f packet.Frame) error {
 	if p.QoS == packet.ExactlyOnce {
 		ls.pub.PacketID = broker.PacketID(p.PacketID)
 	}
-	c.answer(p, name, ls.srv.broker.Publish(ls.scratch, &ls.pub))
+	if ls.sharded {
+		ls.pub.Pipeline = c.pipeline()
+	}
+	r := ls.srv.broker.Publish(ls.scratch, &ls.pub)
+	if p.QoS > 0 {
+		c.refuseParked(name, r)
+	}
+	c.answer(p, name, r)
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker"
-	"github.com/holdfast-mqtt/holdfast/broker/fifo"
 	"github.com/holdfast-mqtt/holdfast/broker/topic"
 	"github.com/holdfast-mqtt/holdfast/cluster/shard"
 )
@@ -38,7 +37,7 @@ type dispatcher struct {
 	leftovers []*parcel        // left to their groups by ended Sessions, and refused for want of space
 	retried   time.Duration    // when they were last offered
 	heldBytes int              // of both
-	stalled   bool             // something is held because the table is stale
+	stalled   bool             // something is held because the table is stale, or a shard has no leader
 	ended     bool
 	found     found
 	turns     turns
@@ -46,12 +45,6 @@ type dispatcher struct {
 	// what the owner must do once its lock is free
 	toRecord []*errand // call Record, and then unblock
 	toTell   []*parcel // pass the result on
-}
-
-// line holds the messages of one sender.
-type line struct {
-	errands fifo.Queue[*errand]
-	begun   int // so many of the first are being retained or recorded, or are past that
 }
 
 // errand is a message before it leaves.
@@ -82,6 +75,8 @@ func (d *dispatcher) admit(e *errand) {
 		d.refuse(&e.parcel, broker.StoreFailed)
 	case topic.ValidateName(f.Message.TopicName) != nil: // the other node would end the link, again and again
 		d.refuse(&e.parcel, broker.Rejected)
+	case d.behindRefusal(&e.parcel):
+		d.refuse(&e.parcel, e.refusal)
 	case l == nil && !f.Retain && f.Slot == 0 && d.mayRoute(f):
 		d.begin(e)
 		d.release(e)
@@ -95,12 +90,12 @@ func (d *dispatcher) admit(e *errand) {
 		}
 		l.errands.Push(e)
 		d.heldBytes += e.size()
-		d.advance(sender)
+		d.advance(sender, f.Message.TopicName)
 	}
 }
 
 func (d *dispatcher) refuse(p *parcel, why broker.Result) {
-	p.refusal = why
+	d.fail(p, why)
 	d.toTell = append(d.toTell, p)
 }
 
@@ -109,43 +104,27 @@ func (d *dispatcher) mayRoute(f *broker.Forward) bool {
 	return f.Message.QoS == 0 || f.Inbox != "" || d.table.fresh(d.began, d.now)
 }
 
-// awaitsTable reports whether e must wait for the table. If it has for too long, it is marked as refused.
+// awaitsTable reports whether e must wait for the table. If it has for too long, or is behind a message that was
+// refused, it is marked as refused.
 func (d *dispatcher) awaitsTable(e *errand) bool {
 	switch {
-	case !e.refusal.OK() || d.mayRoute(e.forward):
+	case !e.refusal.OK() || d.behindRefusal(&e.parcel) || d.mayRoute(e.forward):
 		return false
 	case d.now >= e.deadline:
 		d.counts.unreachable.Add(1)
-		e.refusal = broker.StoreFailed
+		d.fail(&e.parcel, broker.StoreFailed)
+		d.giveUp(publisherOf(&e.parcel))
 		return false
 	}
 	d.stalled = true
 	return true
 }
 
-// advance takes the held messages of a sender as far as they can go.
-func (d *dispatcher) advance(sender string) {
-	l := d.held[sender]
-	if l == nil {
-		return
-	}
-	for ; l.begun < l.errands.Len() && !d.awaitsTable(*l.errands.At(l.begun)); l.begun++ {
-		if e := *l.errands.At(l.begun); e.refusal.OK() {
-			d.begin(e)
-		}
-	}
-	for ; l.begun > 0 && (*l.errands.At(0)).blocks == 0 && !d.awaitsTable(*l.errands.At(0)); l.begun-- {
-		e := l.errands.Pop()
-		d.heldBytes -= e.size()
-		if !e.refusal.OK() {
-			d.refuse(&e.parcel, e.refusal)
-			continue
-		}
-		d.address(e) // again: who has subscribed meanwhile may have read the retained message before this one
-		d.release(e)
-	}
-	if l.errands.Len() == 0 {
-		delete(d.held, sender)
+// expire is that of the outbox, and also refuses what is held behind the parcels that it gives up.
+func (d *dispatcher) expire(now time.Duration) {
+	for who := range d.outbox.expire(now) {
+		d.giveUp(who)
+		d.advance(who.id, "")
 	}
 }
 
@@ -201,14 +180,14 @@ func (d *dispatcher) unblock(e *errand, r broker.Result) {
 		return
 	}
 	if e.blocks--; !r.OK() && !e.forward.Will { // subscribers get a Will even if it is not retained
-		e.refusal = r
+		d.fail(&e.parcel, r)
 	}
-	d.advance(senderOf(e.forward))
+	d.advance(senderOf(e.forward), e.forward.Message.TopicName)
 }
 
-// ask sends a query.
+// ask sends a query. It does not wait for a shard without a leader.
 func (d *dispatcher) ask(q *query) {
-	p := &parcel{query: q, deadline: d.now + patience}
+	p := &parcel{query: q, deadline: d.now}
 	if d.ended {
 		d.refuse(p, broker.StoreFailed)
 		return
@@ -218,14 +197,14 @@ func (d *dispatcher) ask(q *query) {
 
 // refresh goes on after the table has changed, or time has passed.
 func (d *dispatcher) refresh() {
-	d.follow(d.table.target)
+	d.follow(d.table.target, d.now)
 	if d.now-d.retried >= retryEvery {
 		d.retry()
 	}
 	if d.stalled {
 		d.stalled = false
 		for sender := range d.held {
-			d.advance(sender)
+			d.advance(sender, "")
 		}
 	}
 }
@@ -270,8 +249,8 @@ func (d *dispatcher) end() {
 	d.retry()
 	d.outbox.end()
 	for _, l := range d.held {
-		for l.errands.Len() > 0 {
-			d.refuse(&l.errands.Pop().parcel, broker.StoreFailed)
+		for e := range l.each {
+			d.refuse(&e.parcel, broker.StoreFailed)
 		}
 	}
 	clear(d.held)

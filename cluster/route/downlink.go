@@ -48,7 +48,7 @@ func (r *Router) downlink(ctx context.Context, c net.Conn, peer, service string)
 	take := (&receiver{router: r, via: w}).take
 	if service == serviceRoutes {
 		defer r.watch(w)()
-		take = func(kind byte, f *fields) error { return r.hear(w, kind, f) }
+		take = func(kind byte, f *fields) error { return r.hear(w, peer, kind, f) }
 	}
 	if err := w.run(take, nil); errors.Is(err, errMalformed) {
 		r.cfg.Log.Warn("route_link_lost", "node", peer, "error", err)
@@ -86,7 +86,7 @@ func (r *Router) watch(w sink) (end func()) {
 }
 
 // hear processes a frame from a node that watches routes.
-func (r *Router) hear(w sink, kind byte, f *fields) error {
+func (r *Router) hear(w sink, peer string, kind byte, f *fields) error {
 	all := shard.All(r.cfg.Shards)
 	switch kind {
 	case framePing:
@@ -96,10 +96,24 @@ func (r *Router) hear(w sink, kind byte, f *fields) error {
 				p.account(func(l *ledger) { l.ping(w, asked, leads, r.now()) })
 			}
 		}
+		r.mu.RLock()
+		r.table.confirm(w, asked)
+		r.mu.RUnlock()
 	case frameHave:
-		n, term, version, leads := f.below(r.cfg.Shards), f.number(), f.number(), shard.Set(f.number())&all
+		n, got := f.below(r.cfg.Shards), f.report(r.cfg.Shards)
+		r.mu.RLock()
+		members := r.table.members
+		r.mu.RUnlock()
 		if p := r.ports[n].Load(); p != nil && f.err == nil {
-			p.account(func(l *ledger) { l.have(term, version, leads) })
+			p.account(func(l *ledger) { l.have(w, peer, got, members, r.now()) })
+		}
+	case frameWant:
+		n := f.below(r.cfg.Shards)
+		r.mu.RLock()
+		v := r.table.spare(n)
+		r.mu.RUnlock()
+		if v != nil && f.err == nil {
+			v.sendCopy(w, n)
 		}
 	}
 	return f.err
@@ -115,8 +129,11 @@ type receiver struct {
 func (rc *receiver) take(kind byte, f *fields) error {
 	r, shards := rc.router, rc.router.cfg.Shards
 	switch kind {
-	case frameParcel:
+	case frameParcel, framePipelined:
 		got := &rc.parcel
+		if kind == framePipelined {
+			got.pipeline = f.pipeline()
+		}
 		for range f.parcel(got, shards) {
 			f.address(got, shards)
 			if in := r.intakeOf(got.shard, got.term); in != nil && f.err == nil && !r.outdated(got) {

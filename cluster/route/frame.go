@@ -19,7 +19,16 @@ const (
 	frameParcel
 	frameQuery
 	frameAnswer
+	frameConfirm
+	frameWant
+	frameCopy
+	frameCopyRoute
+	frameCopyEnd
+	framePipelined
 )
+
+// quorumVersion is the first version of the links with quorums, and with the frames from frameConfirm on.
+const quorumVersion = 2
 
 const (
 	lengthSize = 4
@@ -35,6 +44,8 @@ type sink interface {
 	end(b []byte)
 	// waiting returns how many bytes are not written yet.
 	waiting() int
+	// version returns the version of the link.
+	version() int
 }
 
 // put sends a frame that consists of numbers.

@@ -151,3 +151,24 @@ func TestLeftoverWaitsForSpace(t *testing.T) {
 		s.has("acknowledged")
 	})
 }
+
+func TestNewMemberGetsItsTurnsAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := []*client{w.connect(1, "a"), w.connect(1, "b"), w.connect(1, "c"), w.connect(2, "a")}
+		for _, m := range members {
+			m.subscribe(testGroup)
+		}
+		p := w.connect(0, "p")
+		for range members {
+			p.publish("t", "x").is(w.t, broker.Accepted)
+		}
+		members[0].unsubscribe(testGroup)
+		members[0].has("x")
+		for range 3 {
+			p.publish("t", "y").is(w.t, broker.Accepted)
+		}
+		for _, m := range members[1:] {
+			m.has("x", "y")
+		}
+	})
+}

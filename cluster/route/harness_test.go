@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,10 +22,12 @@ import (
 
 const testShards = 4
 
-// world is three nodes with real Brokers, in fake time. Shard n begins at node n mod 3.
+// world is some nodes with real Brokers, in fake time. Shard n begins at node n mod their number.
 type world struct {
 	t       *testing.T
-	routers []*Router
+	nodes   []shard.Node
+	routers []*Router // nil while a node is down
+	records []*record
 	homes   [testShards]*testHome
 	stores  [testShards]*disk
 	terms   uint64
@@ -32,6 +35,23 @@ type world struct {
 	mu        sync.Mutex
 	listeners map[string]*pipeListener
 	deaf      map[string]bool // "FROM>TO SERVICE": what is written there gets lost
+	old       map[string]bool // nodes whose links have version 1
+}
+
+// record is a Disk in RAM.
+type record struct {
+	content atomic.Pointer[[]byte]
+	failing atomic.Bool
+}
+
+func (r *record) Load() []byte { return *cmp.Or(r.content.Load(), new([]byte)) }
+
+func (r *record) Save(b []byte) error {
+	if r.failing.Load() {
+		return errors.New("input/output error")
+	}
+	r.content.Store(&b)
+	return nil
 }
 
 // disk is a Store that can be too full for messages.
@@ -70,24 +90,52 @@ type testHome struct {
 	lost   atomic.Bool
 }
 
-func inWorld(t *testing.T, test func(w *world)) {
+func inWorld(t *testing.T, test func(w *world)) { inWorldOf(t, 3, test) }
+
+func inWorldOf(t *testing.T, nodes int, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, listeners: make(map[string]*pipeListener), deaf: make(map[string]bool)}
-		nodes := []shard.Node{{Name: "0", Address: "0"}, {Name: "1", Address: "1"}, {Name: "2", Address: "2"}}
-		for _, n := range nodes {
-			r := New(Config{Self: n.Name, Shards: testShards, Network: pipes{w, n.Name}, Nodes: func() []shard.Node { return nodes }, Log: slog.New(slog.DiscardHandler)})
-			r.Start()
-			defer r.Close()
-			w.routers = append(w.routers, r)
+		w := &world{t: t, listeners: make(map[string]*pipeListener), deaf: make(map[string]bool), old: make(map[string]bool)}
+		for i := range nodes {
+			w.nodes = append(w.nodes, shard.Node{Name: fmt.Sprint(i), Address: fmt.Sprint(i)})
+			w.routers, w.records = append(w.routers, nil), append(w.records, new(record))
+		}
+		for i := range nodes {
+			w.start(i)
+			defer w.stop(i)
 		}
 		for n := range testShards {
 			w.stores[n] = &disk{Store: memory.New()}
-			w.lead(n, n%3)
+			w.lead(n, n%nodes)
 			defer w.depose(n)
 		}
 		pass(time.Second)
 		test(w)
 	})
+}
+
+// start starts a node, with what it has on disk.
+func (w *world) start(node int) {
+	name := w.nodes[node].Name
+	w.routers[node] = New(Config{
+		Self: name, Shards: testShards, Network: pipes{w, name}, Disk: w.records[node],
+		Nodes: func() []shard.Node { return w.nodes }, Log: slog.New(slog.DiscardHandler),
+	})
+	w.routers[node].Start()
+}
+
+// stop stops nodes, and the shards that they lead.
+func (w *world) stop(nodes ...int) {
+	for _, node := range nodes {
+		r := w.routers[node]
+		for n, h := range w.homes {
+			if h != nil && h.port.router == r {
+				w.depose(n)
+			}
+		}
+		if w.routers[node] = nil; r != nil {
+			r.Close()
+		}
+	}
 }
 
 // pass lets fake time pass.
@@ -163,6 +211,8 @@ func (p pipes) Dial(ctx context.Context, address, service string) (net.Conn, err
 	select {
 	case l.conns <- &pipe{Conn: far, world: p.world, peer: p.self, way: address + ">" + p.self + " " + service}:
 		return &pipe{Conn: near, world: p.world, peer: address, way: p.self + ">" + address + " " + service}, nil
+	case <-l.closed:
+		return nil, errors.New("refused")
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -177,6 +227,15 @@ type pipe struct {
 }
 
 func (p *pipe) Peer() string { return p.peer }
+
+func (p *pipe) Version() int {
+	p.world.mu.Lock()
+	defer p.world.mu.Unlock()
+	if p.world.old[p.peer] {
+		return 1
+	}
+	return quorumVersion
+}
 
 func (p *pipe) Write(b []byte) (int, error) {
 	p.world.mu.Lock()

@@ -24,10 +24,11 @@ const (
 
 // intake gives the parcels for one shard to its Broker.
 type intake struct {
-	tenure shard.Tenure
-	lanes  []inlet // by the shard that sends
-	closed atomic.Bool
-	work   sync.WaitGroup
+	tenure  shard.Tenure
+	lanes   []inlet // by the shard that sends
+	closed  atomic.Bool
+	work    sync.WaitGroup
+	refused refusals
 
 	sources sources
 
@@ -152,7 +153,12 @@ func (in *intake) accept(b *broker.Broker, l *inlet, r *received, note *broker.N
 	if l.app == nil || l.app.Name() != r.app {
 		l.app = b.App(strings.Clone(r.app))
 	}
-	l.message, l.reply = r.message, *in.replyTo(r, via)
+	l.reply = *in.replyTo(r, via)
+	if why := in.refused.check(l.reply.place); !why.OK() {
+		l.reply.Published(why)
+		return
+	}
+	l.message = r.message
 	l.message.Borrow()
 	l.arrival = broker.Arrival{
 		App: l.app, Message: &l.message, FromClient: r.flags&parcelFromClient != 0, Hops: r.hops, Retain: r.flags&parcelRetain != 0,
@@ -204,9 +210,12 @@ type reply struct {
 	via    sink
 	to     sender
 	ticket uint64
+	place  place
 }
 
-func (in *intake) replyTo(r *received, via sink) *reply { return &reply{in, via, r.from, r.ticket} }
+func (in *intake) replyTo(r *received, via sink) *reply {
+	return &reply{in, via, r.from, r.ticket, placeOf(r.pipeline, &r.message)}
+}
 
 func (r *reply) Defer() broker.Completion {
 	later := *r
@@ -214,6 +223,7 @@ func (r *reply) Defer() broker.Completion {
 }
 
 func (r *reply) Published(result broker.Result) {
+	r.intake.refused.add(r.place, result)
 	if in := r.intake; r.ticket != 0 {
 		in.mu.Lock()
 		others := in.taking[r.ticket]

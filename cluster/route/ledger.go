@@ -37,12 +37,39 @@ type ledger struct {
 	exact    map[uint64]uint32 // subscriptions by hash
 	wide     map[filter]int    // subscriptions
 	weights  map[filter]uint64 // of Shared Subscriptions: 1 + the members that are connected
-	watchers map[sink]struct{}
+	watchers map[sink]*watcher
 
 	version uint64 // number of the last change; 1 stands for the beginning
 	added   uint64 // number of the last change that added a route
+	spread  uint64 // number of the last change that all nodes have had, or that a quorum has saved
+	barrier uint64 // what a leader reports counts only from this change on: see distrust
+	settled uint64 // number of the last change that no publisher can miss; settled <= spread <= version
 	leaders []listener
 	waiting fifo.Queue[announcing]
+	timed   int // so many of the first in waiting have spread
+}
+
+// watcher is what a node has reported on its present connection.
+type watcher struct {
+	node       string // "" before its first report
+	has, saved uint64 // numbers of the last changes that it has in RAM, and counts on disk
+}
+
+// report is the content of a have frame.
+type report struct {
+	position
+	leads shard.Set
+	saved uint64
+}
+
+// report decodes a have frame after its shard. A node from before quorumVersion saves nothing. It counts as
+// if it did, since no node is a witness while it is a member.
+func (f *fields) report(shards int) report {
+	r := report{position: f.position(), leads: shard.Set(f.number()) & shard.All(shards)}
+	if r.saved = r.version; len(f.b) > 0 {
+		r.saved = min(f.number(), r.version)
+	}
+	return r
 }
 
 // listener is what a ledger knows of the leader of a shard.
@@ -51,17 +78,17 @@ type listener struct {
 	heard time.Duration // it has no lease from after this time
 }
 
-// announcing waits until all leaders have a change.
+// announcing waits until a change has spread, and all leaders have it.
 type announcing struct {
 	version uint64
-	since   time.Duration
+	since   time.Duration // when it was seen to have spread
 	commit  broker.Commit
 }
 
 func newLedger(n, shards int, term uint64, now time.Duration) *ledger {
 	l := &ledger{
 		shard: n, term: term, version: 1, added: 1, leaders: make([]listener, shards),
-		exact: make(map[uint64]uint32), wide: make(map[filter]int), weights: make(map[filter]uint64), watchers: make(map[sink]struct{}),
+		exact: make(map[uint64]uint32), wide: make(map[filter]int), weights: make(map[filter]uint64), watchers: make(map[sink]*watcher),
 	}
 	for i := range l.leaders {
 		l.leaders[i].heard = now // the leader before may have given leases
@@ -91,6 +118,11 @@ func (l *ledger) count(app, text string, change int) {
 		}
 		l.tell(f, hash, max(l.weights[f], 1))
 		l.added = l.version
+	case isGroup(text) && change > 0: // a new member gets its turns from its SUBACK on
+		l.weigh(f, int(l.weights[f]))
+		l.added = l.version
+	case isGroup(text):
+		l.weigh(f, min(int(l.weights[f])-1, n))
 	}
 }
 
@@ -113,12 +145,13 @@ func (l *ledger) weigh(group filter, connected int) {
 func (l *ledger) tell(f filter, hash, weight uint64) {
 	l.version++
 	for w := range l.watchers {
-		l.putChange(w, l.version, f, hash, weight)
+		putRoute(w, frameChange, l.shard, l.version, f, hash, weight)
 	}
 }
 
-func (l *ledger) putChange(to sink, number uint64, f filter, hash, weight uint64) {
-	b := appendText(appendNumbers(to.begin(frameChange), uint64(l.shard), number, weight), f.text)
+// putRoute sends one route of shard n.
+func putRoute(to sink, kind byte, n int, number uint64, f filter, hash, weight uint64) {
+	b := appendText(appendNumbers(to.begin(kind), uint64(n), number, weight), f.text)
 	if f.text == "" {
 		to.end(appendNumbers(b, hash))
 		return
@@ -128,13 +161,13 @@ func (l *ledger) putChange(to sink, number uint64, f filter, hash, weight uint64
 
 // watch sends all routes to a node, and from now on their changes.
 func (l *ledger) watch(w sink) {
-	l.watchers[w] = struct{}{}
+	l.watchers[w] = new(watcher)
 	put(w, frameBegin, uint64(l.shard), l.term, l.version)
 	for hash := range l.exact {
-		l.putChange(w, 0, filter{}, hash, 1)
+		putRoute(w, frameChange, l.shard, 0, filter{}, hash, 1)
 	}
 	for f := range l.wide {
-		l.putChange(w, 0, f, 0, max(l.weights[f], 1))
+		putRoute(w, frameChange, l.shard, 0, f, 0, max(l.weights[f], 1))
 	}
 	put(w, frameReady, uint64(l.shard))
 }
@@ -145,6 +178,7 @@ func (l *ledger) end() (waiting []broker.Commit) {
 		put(w, frameGone, uint64(l.shard))
 	}
 	clear(l.watchers)
+	l.timed = 0
 	for l.waiting.Len() > 0 {
 		waiting = append(waiting, l.waiting.Pop().commit)
 	}
@@ -162,25 +196,56 @@ func (l *ledger) ping(w sink, asked uint64, leads shard.Set, now time.Duration) 
 	put(w, frameLease, uint64(l.shard), asked)
 }
 
-// have records that the leader of some shards has all changes up to version.
-func (l *ledger) have(term, version uint64, leads shard.Set) {
-	if term != l.term || version > l.version {
+// have takes the report of a node, which has come through via. members are all nodes.
+func (l *ledger) have(via sink, node string, r report, members []shard.Node, now time.Duration) {
+	w := l.watchers[via]
+	if w == nil || r.term != l.term || r.version > l.version {
 		return
 	}
-	for n := range leads.Each() {
-		l.leaders[n].has = max(l.leaders[n].has, version)
+	if w.node == "" {
+		l.distrust(now)
+	}
+	*w = watcher{node: node, has: r.version, saved: r.saved}
+	for n := range r.leads.Each() {
+		l.leaders[n].has = max(l.leaders[n].has, r.version)
+	}
+	if r.version > l.spread {
+		l.spread = max(l.spread,
+			reachedBy(len(members), members, func(node string) uint64 { return l.watcherAt(node).has }),
+			reachedBy(writeQuorum(len(members)), members, func(node string) uint64 { return l.watcherAt(node).saved }))
 	}
 }
 
-// known returns the number of the last change that everybody has who may still rely on these routes.
-func (l *ledger) known(now time.Duration) uint64 {
-	known := l.version
-	for _, leader := range l.leaders {
-		if now-leader.heard < leaseEnded {
-			known = min(known, leader.has)
+func (l *ledger) watcherAt(node string) watcher {
+	for _, w := range l.watchers {
+		if w.node == node {
+			return *w
 		}
 	}
-	return known
+	return watcher{}
+}
+
+// distrust deals with a node that was not connected until now, and may have confirmed old routes to any leader. So
+// each may have a lease. It may also be the successor of the leader that has reported, so all must report a change
+// that is made now. That one changes nothing.
+func (l *ledger) distrust(now time.Duration) {
+	for n := range l.leaders {
+		l.leaders[n].heard = now
+	}
+	l.tell(filter{}, 0, flagIf(l.exact[0] > 0, 1))
+	l.barrier = l.version
+}
+
+// known returns the number of the last change that everybody has who may rely on these routes, now or later.
+func (l *ledger) known(now time.Duration) uint64 {
+	known := l.spread
+	for _, leader := range l.leaders {
+		if now-leader.heard < leaseEnded {
+			known = min(known, flagIf(leader.has >= l.barrier, leader.has))
+		}
+	}
+	l.settled = max(l.settled, known)
+	return l.settled
 }
 
 // announce makes due return c when the routes added so far are known. It returns false if they are already.
@@ -191,16 +256,20 @@ func (l *ledger) announce(c broker.Commit, now time.Duration) (waits bool, err e
 	case l.waiting.Len() >= maxAnnouncing:
 		return false, broker.ErrQuotaExceeded
 	}
-	l.waiting.Push(announcing{l.added, now, c})
+	l.waiting.Push(announcing{version: l.added, commit: c})
 	return true, nil
 }
 
-// due returns who need not wait any longer. A lease from after a change includes it, so nobody waits for
-// longer than a lease lasts.
+// due returns who need not wait any longer. A lease from after a change has spread includes it. So from then on,
+// nobody waits for longer than a lease lasts.
 func (l *ledger) due(now time.Duration) (done []broker.Commit) {
+	for ; l.timed < l.waiting.Len() && l.waiting.At(l.timed).version <= l.spread; l.timed++ {
+		l.waiting.At(l.timed).since = now
+	}
 	known := l.known(now)
-	for l.waiting.Len() > 0 && (l.waiting.At(0).version <= known || now-l.waiting.At(0).since >= leaseEnded) {
-		done = append(done, l.waiting.Pop().commit)
+	for ; l.timed > 0 && (l.waiting.At(0).version <= known || now-l.waiting.At(0).since >= leaseEnded); l.timed-- {
+		first := l.waiting.Pop()
+		l.settled, done = max(l.settled, first.version), append(done, first.commit)
 	}
 	return done
 }

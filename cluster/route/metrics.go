@@ -8,7 +8,7 @@ import (
 )
 
 // counters are those of all Ports of a Router.
-type counters struct{ sent, repeated, dropped, full, unreachable atomic.Uint64 }
+type counters struct{ sent, repeated, dropped, full, unreachable, behind atomic.Uint64 }
 
 // Measure implements [metric.Source].
 func (r *Router) Measure(s *metric.Set) {
@@ -19,6 +19,7 @@ func (r *Router) Measure(s *metric.Set) {
 	failed.Count(c.dropped.Load(), "qos0_dropped")
 	failed.Count(c.full.Load(), "full")
 	failed.Count(c.unreachable.Load(), "no_leader")
+	failed.Count(c.behind.Load(), "behind_refusal")
 
 	waiting := 0
 	for p := range r.eachPort {

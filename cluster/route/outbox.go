@@ -31,10 +31,11 @@ type outbox struct {
 	holds  func() bool // a leader that is not sure to lead sends nothing
 	counts *counters
 
-	lanes  []lane
-	lastID uint64
-	open   map[uint64]*parcel
-	done   []*parcel // have their result; the owner takes them from here
+	lanes   []lane
+	lastID  uint64
+	open    map[uint64]*parcel
+	done    []*parcel // have their result; the owner takes them from here
+	refused refusals
 
 	accounts [4096]int // bytes of open parcels, by a hash of their sender; queries are in the first
 }
@@ -42,7 +43,8 @@ type outbox struct {
 // lane is the way to one shard.
 type lane struct {
 	target
-	bytes int // of open parcels
+	bytes   int           // of open parcels
+	reached time.Duration // when it last had a target
 }
 
 // bound returns up to how many bytes p may fill a lane.
@@ -66,7 +68,7 @@ func (o *outbox) post(p *parcel, to shard.Set) {
 		switch l := &o.lanes[n]; {
 		case !p.fleeting():
 			if l.bytes > 0 && l.bytes+size > bound {
-				p.refusal = broker.QuotaExceeded
+				o.fail(p, broker.QuotaExceeded)
 			}
 		case l.via == nil && l.bytes+size > maxLaneFleeting, l.via != nil && l.via.waiting() > maxWireFleeting:
 			to &^= shard.Only(n)
@@ -117,13 +119,32 @@ func (o *outbox) send(p *parcel, to shard.Set) {
 	}
 }
 
+// fail records a reason to refuse p, which also applies to the messages behind it.
+func (o *outbox) fail(p *parcel, why broker.Result) {
+	p.refusal = max(p.refusal, why)
+	o.refused.add(p.place(), why)
+}
+
+// behindRefusal marks p as refused if it is behind a message that was, and reports whether it is.
+func (o *outbox) behindRefusal(p *parcel) bool {
+	if !o.refused.any.Load() {
+		return false
+	}
+	why := o.refused.check(p.place())
+	if !why.OK() && p.refusal.OK() {
+		o.counts.behind.Add(1)
+		p.refusal = why
+	}
+	return !why.OK()
+}
+
 // settle records the result of p in some shards, which must be open.
 func (o *outbox) settle(p *parcel, in shard.Set, r broker.Result) {
 	if r.OK() {
 		p.reached |= in
 		p.matched = p.matched || r == broker.Accepted
 	} else {
-		p.refusal = max(p.refusal, r)
+		o.fail(p, r)
 	}
 	for n := range in.Each() {
 		o.lanes[n].bytes -= p.size()
@@ -150,16 +171,23 @@ func (o *outbox) answer(via sink, f *fields) {
 }
 
 // follow learns who serves the shards, and sends to each new leader what its shard has not answered.
-func (o *outbox) follow(targetOf func(n int) target) {
+func (o *outbox) follow(targetOf func(n int) target, now time.Duration) {
 	var fresh shard.Set
 	for n := range o.lanes {
 		l, t := &o.lanes[n], targetOf(n)
 		if l.target != t && t.via != nil && l.bytes > 0 {
 			fresh |= shard.Only(n)
 		}
+		if l.via != nil {
+			l.reached = now
+		}
 		l.target = t
 	}
 	for _, p := range o.openFor(fresh) {
+		if o.behindRefusal(p) {
+			o.settle(p, p.open&fresh, p.refusal)
+			continue
+		}
 		if p.open&fresh&p.again != 0 {
 			o.counts.repeated.Add(1)
 		}
@@ -181,9 +209,22 @@ func (o *outbox) openFor(shards shard.Set) (all []*parcel) {
 	return all
 }
 
+// publisher names a client.
+type publisher struct{ app, id string }
+
+// publisherOf returns the client that has published p, or the zero value.
+func publisherOf(p *parcel) publisher {
+	if f := p.forward; f != nil && f.FromClient {
+		return publisher{f.App, f.Sender}
+	}
+	return publisher{}
+}
+
 // expire gives up on parcels that have waited too long for a shard without a leader. A shard that has one
-// may take as long as its subscribers do.
-func (o *outbox) expire(now time.Duration) {
+// may take as long as its subscribers do. What a client has sent later, also on a new connection, is given up
+// together with its first. expire returns these clients.
+func (o *outbox) expire(now time.Duration) (late map[publisher]bool) {
+	o.refused.age(now)
 	var lost shard.Set
 	for n, l := range o.lanes {
 		if l.via == nil && l.bytes > 0 {
@@ -191,11 +232,21 @@ func (o *outbox) expire(now time.Duration) {
 		}
 	}
 	for _, p := range o.openFor(lost) {
-		if now >= p.deadline {
+		switch who := publisherOf(p); {
+		case now >= p.deadline || late[who]:
+			if who.id != "" && p.forward.Message.QoS > 0 {
+				if late == nil {
+					late = make(map[publisher]bool)
+				}
+				late[who] = true
+			}
 			o.counts.unreachable.Add(1)
 			o.settle(p, p.open&lost, broker.StoreFailed)
+		case o.behindRefusal(p):
+			o.settle(p, p.open&lost, p.refusal)
 		}
 	}
+	return late
 }
 
 // end gives up on all parcels.

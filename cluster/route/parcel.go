@@ -40,7 +40,7 @@ type parcel struct {
 }
 
 // parcelOverhead is about how many bytes of RAM a parcel takes beside its message.
-const parcelOverhead = 448
+const parcelOverhead = 480
 
 func (p *parcel) size() int {
 	if q := p.query; q != nil {
@@ -77,7 +77,13 @@ func (o *outbox) write(via sink, p *parcel, to shard.Set) {
 		return
 	}
 	f := p.forward
-	b := appendNumbers(via.begin(frameParcel), head[:]...)
+	var b []byte
+	if f.Pipeline.ID != 0 && via.version() >= quorumVersion {
+		b = appendPipeline(via.begin(framePipelined), f.Pipeline)
+	} else {
+		b = via.begin(frameParcel)
+	}
+	b = appendNumbers(b, head[:]...)
 	flags := flagIf(f.FromClient, parcelFromClient) | flagIf(p.retainFor != nil, parcelRetain) | flagIf(f.Will, parcelWill)
 	b = appendNumbers(b, flags, uint64(f.Hops), p.ticket, f.Slot)
 	b = appendMessage(appendText(b, f.App), f.Message)
@@ -114,6 +120,7 @@ type received struct {
 	ticket, slot uint64
 	app          string
 	message      broker.Message
+	pipeline     broker.Pipeline
 
 	shard   int
 	term    uint64

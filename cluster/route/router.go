@@ -14,11 +14,12 @@ import (
 // tick is how often a Router pings, looks for new nodes, and counts the members of groups.
 const tick = 200 * time.Millisecond
 
-// Config holds the settings of a Router. All but Changed are required.
+// Config holds the settings of a Router. All but Disk and Changed are required.
 type Config struct {
 	Self    string // the name of this node
 	Shards  int    // 1 to shard.Max
 	Network shard.Network
+	Disk    Disk // keeps how far this node has the routes; nil for a node that always starts as a new one
 	// Nodes returns the members of the cluster, this node included. It is called several times a second.
 	Nodes func() []shard.Node
 	// Changed is called, from any goroutine, when the answer of Leader may have changed. It must not block.
@@ -28,14 +29,15 @@ type Config struct {
 
 // Router is the end of all routes at one node. It is safe for concurrent use.
 type Router struct {
-	cfg    Config
-	start  time.Time
-	stop   context.CancelFunc
-	work   sync.WaitGroup
-	counts counters
-	ports  [shard.Max]atomic.Pointer[Port]
-	terms  [shard.Max]atomic.Uint64 // as in the table
-	told   atomic.Uint64            // table.changes at the last refresh
+	cfg     Config
+	start   time.Time
+	stop    context.CancelFunc
+	work    sync.WaitGroup
+	counts  counters
+	ports   [shard.Max]atomic.Pointer[Port]
+	terms   [shard.Max]atomic.Uint64 // as in the table
+	told    atomic.Uint64            // table.changes at the last refresh
+	unsaved chan struct{}            // the positions of the table may have changed
 
 	mu      sync.RWMutex
 	table   *table
@@ -48,10 +50,15 @@ type Router struct {
 
 // New returns a Router that knows no routes yet.
 func New(cfg Config) *Router {
-	return &Router{
-		cfg: cfg, start: time.Now(), stop: func() {},
+	if cfg.Disk == nil {
+		cfg.Disk = noDisk{}
+	}
+	r := &Router{
+		cfg: cfg, start: time.Now(), stop: func() {}, unsaved: make(chan struct{}, 1),
 		table: newTable(cfg.Shards), uplinks: make(map[*uplink]struct{}), watchers: make(map[sink]struct{}),
 	}
+	r.table.restore(decodePositions(cfg.Disk.Load(), cfg.Shards))
+	return r
 }
 
 // Start connects to the nodes in the background. Call it once, and Close at the end.
@@ -63,6 +70,7 @@ func (r *Router) Start() {
 		r.work.Go(func() { r.accept(ctx, ln, service) })
 	}
 	r.work.Go(func() { r.run(ctx) })
+	r.work.Go(func() { r.keepPositions(ctx) })
 }
 
 // Close ends the connections and waits for that. All Ports must be closed.
@@ -88,6 +96,9 @@ func (r *Router) run(ctx context.Context) {
 	linked := make(map[shard.Node]context.CancelFunc)
 	for more := true; more; more = sleep(ctx, tick) {
 		nodes := r.cfg.Nodes()
+		r.mu.Lock()
+		r.table.members = nodes
+		r.mu.Unlock()
 		for node, cancel := range linked {
 			if !slices.Contains(nodes, node) {
 				cancel()
@@ -108,6 +119,7 @@ func (r *Router) run(ctx context.Context) {
 				d.expire(d.now)
 			})
 			p.weigh()
+			p.intake.refused.age(r.now())
 		}
 	}
 }

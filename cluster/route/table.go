@@ -14,24 +14,31 @@ type table struct {
 	leased  []time.Duration // when the latest lease of each shard began
 	oldest  time.Duration   // the least of leased
 	changes uint64          // grows when a shard gets or loses its leader
+	quorum
 }
 
 // feed is what one node has said, on one connection, about the shards that it serves.
 type feed struct {
-	node     shard.Node
-	messages sink // leads to that node
-	views    [shard.Max]*view
+	node             shard.Node
+	routes, messages sink // lead to that node
+	views            [shard.Max]*view
+	copies           [shard.Max]*view    // that are arriving, of shards without a leader
+	wanted           [shard.Max]position // the last copies that it was asked for
 }
 
 // build does what a frame asks of a view that is not complete yet, and reports whether that was all. Such a
 // view is not in the table, and only the reader of the feed knows it.
 func (from *feed) build(kind byte, f fields) (built bool, err error) {
 	n := f.below(len(from.views))
-	switch v := from.views[n]; {
+	v := from.views[n]
+	if kind == frameCopyRoute || kind == frameCopyEnd {
+		v = from.copies[n]
+	}
+	switch {
 	case f.err != nil || v == nil || v.ready:
-	case kind == frameChange:
+	case kind == frameChange, kind == frameCopyRoute:
 		return true, v.change(n, &f)
-	case kind == frameReady:
+	case kind == frameReady, kind == frameCopyEnd:
 		v.fill()
 	}
 	return false, nil
@@ -45,16 +52,19 @@ type target struct {
 
 func newTable(shards int) *table {
 	t := &table{since: make([]time.Duration, shards), leased: make([]time.Duration, shards)}
+	t.upgraded = make(map[string]bool)
 	for range shards {
 		t.views = append(t.views, new(view))
+		t.confirmed = append(t.confirmed, make(map[string]time.Duration))
 	}
+	t.restore(decodePositions(nil, shards))
 	return t
 }
 
 // take processes a frame about routes. It returns the shard if that must hear what the table now has. After
 // an error the feed must end.
 func (t *table) take(from *feed, kind byte, f *fields, now time.Duration) (changed shard.Set, err error) {
-	if kind < frameLease || kind > frameGone {
+	if (kind < frameLease || kind > frameGone) && (kind < frameConfirm || kind > frameCopyEnd) {
 		return 0, nil
 	}
 	n := f.below(len(t.views))
@@ -63,8 +73,15 @@ func (t *table) take(from *feed, kind byte, f *fields, now time.Duration) (chang
 	case f.err != nil:
 	case kind == frameBegin:
 		t.drop(from, n)
-		from.views[n] = newView(from, f.number(), f.number())
-	case v == nil:
+		from.views[n] = newView(from, f.position())
+	case kind == frameConfirm:
+		t.takeConfirmation(from, n, f, now)
+	case kind == frameCopy:
+		from.copies[n] = newView(nil, f.position())
+	case kind == frameCopyEnd && from.copies[n] != nil:
+		t.takeCopy(n, from.copies[n], now)
+		from.copies[n] = nil
+	case v == nil || kind > frameGone:
 		return 0, errOutOfOrder
 	case kind == frameChange:
 		return shard.Only(n), v.change(n, f)
@@ -93,11 +110,18 @@ func (t *table) adopt(n int, v *view, now time.Duration) {
 func (t *table) extend(n int, v *view, asked, now time.Duration) {
 	if v.ready && t.views[n] != v && asked > t.since[n] {
 		t.adopt(n, v, now)
+		clear(t.confirmed[n])
 	}
 	if t.views[n] == v {
-		t.leased[n] = max(t.leased[n], asked)
-		t.oldest = slices.Min(t.leased)
+		t.leasedByLeader(n)
+		t.renew(n, asked)
 	}
+}
+
+// renew records that the view of shard n had all acknowledged subscriptions at a time.
+func (t *table) renew(n int, at time.Duration) {
+	t.leased[n] = max(t.leased[n], at)
+	t.oldest = slices.Min(t.leased)
 }
 
 func (t *table) drop(from *feed, n int) {
@@ -115,10 +139,11 @@ func (t *table) end(from *feed) {
 }
 
 // report tells a node how far the table has the routes of some shards, as far as they come from that node.
-func (t *table) report(from *feed, to sink, of, leads shard.Set) {
+func (t *table) report(from *feed, of, leads shard.Set) {
 	for n := range of.Each() {
 		if v := t.views[n]; v.from == from {
-			put(to, frameHave, uint64(n), v.term, v.version, uint64(leads))
+			saved := t.saved.reported[n]
+			put(from.routes, frameHave, uint64(n), v.term, v.version, uint64(leads), flagIf(saved.term == v.term, saved.version))
 		}
 	}
 }

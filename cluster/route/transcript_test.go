@@ -24,6 +24,8 @@ func (t *tape) begin(kind byte) []byte { return []byte{kind} }
 func (t *tape) end(b []byte)           { t.frames = append(t.frames, b) }
 func (t *tape) waiting() int           { return 0 }
 
+func (t *tape) version() int { return quorumVersion }
+
 func (t *tape) next() (kind byte, f *fields) {
 	b := t.frames[0]
 	t.frames = t.frames[1:]
@@ -37,14 +39,19 @@ type stage struct {
 	out               dispatcher
 	feed              *feed
 	down, up, parcels *tape
+	others            map[string]*tape // nodes that lead nothing, and save each change at once
 	said              []string
 }
 
 func newStage() *stage {
-	s := &stage{ledger: newLedger(0, 1, 1, 0), feed: new(feed)}
+	s := &stage{ledger: newLedger(0, 1, 1, 0), feed: new(feed), others: map[string]*tape{"x": {}, "y": {}}}
 	s.out = dispatcher{table: newTable(1), held: make(map[string]*line), now: 1, outbox: outbox{
 		holds: func() bool { return true }, counts: new(counters), lanes: make([]lane, 1), open: make(map[uint64]*parcel),
 	}}
+	s.out.table.members = []shard.Node{{Name: "n"}, {Name: "x"}, {Name: "y"}}
+	for _, other := range s.others {
+		s.ledger.watch(other)
+	}
 	s.cut()
 	return s
 }
@@ -55,8 +62,9 @@ func (s *stage) say(format string, args ...any) {
 
 func (s *stage) cut() {
 	s.out.table.end(s.feed)
+	delete(s.ledger.watchers, s.down)
 	s.down, s.up, s.parcels = new(tape), new(tape), new(tape)
-	s.feed = &feed{messages: s.parcels}
+	s.feed = &feed{routes: s.up, messages: s.parcels}
 }
 
 type subAck struct {
@@ -114,15 +122,22 @@ func (s *stage) deliver() {
 			s.cut()
 		}
 	}
-	for s.out.table.report(s.feed, s.up, 1, 1); len(s.up.frames) > 0; {
-		_, f := s.up.next()
-		f.number()
-		s.ledger.have(f.number(), f.number(), shard.Set(f.number()))
+	for s.out.table.report(s.feed, 1, 1); len(s.up.frames) > 0; {
+		if kind, f := s.up.next(); kind == frameHave {
+			f.number()
+			s.ledger.have(s.down, "n", f.report(1), s.out.table.members, s.out.now)
+		}
+	}
+	if len(s.down.frames) > 0 { // the ledger has answered
+		s.deliver()
 	}
 }
 
 func (s *stage) observe() {
 	d := &s.out
+	for node, via := range s.others {
+		s.ledger.have(via, node, report{position: position{1, s.ledger.version}, saved: s.ledger.version}, d.table.members, d.now)
+	}
 	for _, c := range s.ledger.due(d.now) {
 		c.Committed(nil)
 	}
@@ -184,6 +199,8 @@ func FuzzFrames(f *testing.F) {
 	s.do("connect")
 	s.do("subscribe", "$share/g/t/#")
 	s.out.write(s.down, &parcel{id: 1, forward: &broker.Forward{App: "a", Message: text("t", "x", 1, false)}, groups: []members{{group: "$share/g/t"}}}, 1)
+	put(s.down, frameConfirm, 0, 1, 1, 1, 2, 1)
+	newView(nil, position{2, 1}).sendCopy(s.down, 0)
 	for _, frame := range s.down.frames {
 		f.Add(frame[0], frame[1:])
 	}
@@ -191,13 +208,18 @@ func FuzzFrames(f *testing.F) {
 		s := newStage()
 		s.do("connect")
 		s.do("ping")
+		put(s.down, frameCopy, 0, 2, 1)
 		s.down.end(append([]byte{kind}, b...))
 		s.do("deliver")
 		s.do("publish", "t")
 		s.out.ask(&query{RetainedQuery: broker.RetainedQuery{TopicFilter: "#"}})
 		s.out.answer(s.parcels, &fields{b: b})
+		decodePositions(b, 1)
 		var r received
 		in := &fields{b: b}
+		if kind == framePipelined {
+			r.pipeline = in.pipeline()
+		}
 		for range in.parcel(&r, testShards) {
 			if in.address(&r, testShards); in.err == nil && (r.shard >= testShards || r.from.shard >= testShards || r.message.QoS > 2) {
 				t.Errorf("got %+v", r)

@@ -22,7 +22,6 @@ const dialTimeout = 2 * time.Second
 type uplink struct {
 	feed
 	router *Router
-	routes sink
 
 	// owned by the reader of routes
 	changed shard.Set // must be reported
@@ -67,9 +66,10 @@ func (r *Router) dial(ctx context.Context, node shard.Node, service string, loca
 }
 
 func (r *Router) runUplink(ctx context.Context, node shard.Node, routes, messages *wire) error {
-	u := &uplink{feed: feed{node: node, messages: messages}, router: r, routes: routes}
+	u := &uplink{feed: feed{node: node, routes: routes, messages: messages}, router: r}
 	r.mu.Lock()
 	r.uplinks[u] = struct{}{}
+	r.table.linked(node.Name, routes.version())
 	r.mu.Unlock()
 	defer context.AfterFunc(ctx, func() { _ = routes.fail(net.ErrClosed) })()
 
@@ -96,7 +96,7 @@ func (u *uplink) takeRoute(kind byte, f *fields) error {
 	changed, err := r.table.take(&u.feed, kind, f, r.now())
 	u.changed |= changed
 	u.began = u.began || kind == frameReady
-	u.leased = u.leased || kind == frameLease
+	u.leased = u.leased || kind == frameLease || kind == frameConfirm
 	return err
 }
 
@@ -107,9 +107,15 @@ func (u *uplink) pause() {
 	if u.began {
 		u.ping()
 	} else if u.changed != 0 {
-		r.table.report(&u.feed, u.routes, u.changed, r.leads())
+		r.table.report(&u.feed, u.changed, r.leads())
 	}
 	r.mu.RUnlock()
+	if u.changed != 0 || u.leased {
+		select {
+		case r.unsaved <- struct{}{}:
+		default:
+		}
+	}
 	r.refresh(u.leased)
 	u.changed, u.began, u.leased = 0, false, false
 }
@@ -121,7 +127,7 @@ func (u *uplink) ping() {
 	leads := r.leads()
 	put(u.routes, framePing, uint64(now), uint64(leads))
 	put(u.messages, framePing, uint64(now), uint64(leads))
-	r.table.report(&u.feed, u.routes, shard.All(r.cfg.Shards), leads)
+	r.table.report(&u.feed, shard.All(r.cfg.Shards), leads)
 }
 
 func (u *uplink) takeAnswer(kind byte, f *fields) error {

@@ -25,10 +25,9 @@ type (
 
 // view is a copy of the routes of one shard, from one leader.
 type view struct {
-	from    *feed // nil once that node no longer serves the shard, or is out of reach
-	term    uint64
-	version uint64
-	ready   bool // it is complete
+	from *feed // nil once that node no longer serves the shard, or is out of reach
+	position
+	ready bool // all routes have arrived
 
 	exact  map[uint64]struct{}
 	first  []uint64 // what exact gets once the view is complete and its size is known
@@ -45,9 +44,9 @@ type members struct {
 	cutOff    bool // the shard has no leader within reach
 }
 
-func newView(from *feed, term, version uint64) *view {
+func newView(from *feed, at position) *view {
 	return &view{
-		from: from, term: term, version: version,
+		from: from, position: at,
 		exact: make(map[uint64]struct{}), apps: make(map[string]*index), groups: make(map[*topic.Group[bool]]members),
 	}
 }

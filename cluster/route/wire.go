@@ -25,9 +25,10 @@ var errUnread = errors.New("the peer reads too slowly")
 
 // wire is a connection that carries frames. It is a sink for any goroutine.
 type wire struct {
-	conn  net.Conn
-	wake  chan struct{}
-	ended chan struct{}
+	conn   net.Conn
+	speaks int // the version of the link
+	wake   chan struct{}
+	ended  chan struct{}
 
 	mu      sync.Mutex // innermost
 	out     []byte
@@ -36,8 +37,14 @@ type wire struct {
 }
 
 func newWire(c net.Conn) *wire {
-	return &wire{conn: c, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	w := &wire{conn: c, speaks: quorumVersion, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	if c, ok := c.(interface{ Version() int }); ok { // else it leads to this node itself
+		w.speaks = c.Version()
+	}
+	return w
 }
+
+func (w *wire) version() int { return w.speaks }
 
 func (w *wire) begin(kind byte) []byte {
 	w.mu.Lock()
