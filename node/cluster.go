@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"time"
 
 	"github.com/holdfast-mqtt/holdfast/broker/metric"
@@ -39,6 +40,7 @@ func openCluster(cfg *Config) (*member, error) {
 	c := m.cluster
 	m.router = route.New(route.Config{
 		Self: c.Self().Name, Shards: c.Shards(), Network: c.Network(), Nodes: c.Nodes, Changed: func() { m.door.Changed() }, Log: cfg.Log,
+		Disk: route.File(filepath.Join(cc.Store.Dir, "cluster", "routes")),
 	})
 	return m, nil
 }
