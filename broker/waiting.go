@@ -125,18 +125,19 @@ func (s *Session) releaseWaiting(sc *Scratch) {
 			s.refuseWaiting(QuotaExceeded)
 			return
 		}
-		s.refuse(s.popWaiting(), QuotaExceeded) // mail for which there is no space
-		s.refuseWaitingMail()
+		it := s.popWaiting() // mail for which there is no space
+		s.refuse(it, QuotaExceeded)
+		s.refuseWaitingMail(it.urgent())
 	}
 	s.relax()
 }
 
 // refuseWaitingMail refuses the waiting messages that are addressed to the Session. They are behind one that was
-// refused. A smaller one might fit, and would overtake its repetition.
-func (s *Session) refuseWaitingMail() {
+// refused. A smaller one might fit, and would overtake its repetition. An urgent one may, unless that was urgent, too.
+func (s *Session) refuseWaitingMail(wasUrgent bool) {
 	waiting := &s.backlog.waiting
 	for range waiting.Len() {
-		if it := waiting.At(0); it.addressed && !it.op.unsettled.Load() {
+		if it := waiting.At(0); it.addressed && (wasUrgent || !it.urgent()) && !it.op.unsettled.Load() {
 			s.refuse(s.popWaiting(), QuotaExceeded)
 		} else {
 			waiting.Push(waiting.Pop())
