@@ -82,6 +82,7 @@ func (n *Node) serveShard(ctx context.Context, t shard.Tenure) error {
 		h.stopLogins()
 		return err
 	}
+	port.Deduplicate(h.webhooks.Posts)
 	port.Serve(h.broker) // before the first client, whose SUBSCRIBE must wait for the other shards
 	h.native.shard = &peers.Shard{
 		Tenure: t, Router: n.member.router, Port: port, Calls: n.member.calls, Door: n.member.door.Door, Methods: make(call.Methods),

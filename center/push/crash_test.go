@@ -156,6 +156,23 @@ func TestScheduledPushIsCountedOnce(t *testing.T) {
 	}
 }
 
+// The shard that publishes loses its answer, and has not stored that it is done.
+func TestTopicPushIsTakenOnce(t *testing.T) {
+	for _, fields := range []string{`"to":{"topic":"news"}`, `"to":{"topic":"news"},"qos":0`, `"to":{"broadcast":true}`} {
+		inShards(t, func(t *testing.T, s *shards) {
+			s.disks[0].refuse = "o/"
+			s.loses.Store(true)
+			o := s.send(fields)
+			if got := s.arrivals(time.Minute); o.Fault != nil || got != len(s.devices) {
+				t.Fatalf("%s: got %v and %d messages, want one for each device", fields, o.Fault, got)
+			}
+			if m, err := s.Message(t.Context(), app, o.Answer.ID, ""); err != nil || m.Counts.Sent != int64(len(s.devices)) {
+				t.Errorf("%s: got %+v, error %v, want each device counted once", fields, m.Counts, err)
+			}
+		})
+	}
+}
+
 // publishCounter is a hook that counts messages.
 type publishCounter struct{ atomic.Int64 }
 

@@ -13,7 +13,7 @@
 //	r/SHEET 00 STEP       the usual facts of up to 31 pushes of a batch, not as JSON: see sheet.go
 //	m/ID                  an overview, if the push is for more than one device, or scheduled
 //	p/ID                  the payload of a push with the mode pull
-//	i/KEY                 the ID that was given to an idempotency key, for 24 hours
+//	i/KEY                 the answer that was given to an idempotency key, for 24 hours
 //	o/ID                  in a cluster, that a shard has done its part of a push: see part.go
 //	c/DEVICE 00 KEY       the ID of the latest message with a collapse key
 //	g/GROUP 00 DEVICE     a member of a group

@@ -17,7 +17,7 @@ func (s *shards) pausedInShard(n int) (id string) {
 		}
 	}
 	id = s.send(fmt.Sprintf(`"to":{"devices":[%q,%q]},"rate":1`, devices[0], devices[1])).Answer.ID
-	time.Sleep(time.Second / 2)
+	s.arrivals(time.Second / 2)
 	if _, err := s.PauseJob(s.t.Context(), app, id); err != nil {
 		s.t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestJobDoesNotWaitForAShardThatIsDown(t *testing.T) {
 	inShards(t, func(t *testing.T, s *shards) {
 		s.pausedInShard(3)
 		s.send(`"to":{"group":"all"},"rate":1000`)
-		time.Sleep(time.Second)
+		s.arrivals(time.Second)
 		s.down.Store(true)
 		if got := s.arrivals(time.Minute); got == 0 {
 			t.Error("got no messages, want those of the other shards")

@@ -15,5 +15,8 @@
 // To find the message that is refused, the sender halves the request until only one is left. That one
 // goes to the dead letters, which an operator can look at and post again, and the others go on.
 //
+// A message keeps its number when it is posted again. For that, a shard of a cluster posts only what it has stored,
+// and must take each message only once: see [Service.Posts].
+//
 // Messages with QoS 0 are in no mailbox. They wait in RAM for the next request, and are posted once.
 package webhook

@@ -50,14 +50,8 @@ func (s *Service) SetRules(rules []Rule) error {
 // Posts reports whether one of the rules that run here may post messages with that Topic Name. It does not block.
 func (s *Service) Posts(app, topicName string) bool {
 	for _, own := range *s.senders.Load() {
-		r := own.rule()
-		if r.App != app {
-			continue
-		}
-		for _, filter := range r.Topics {
-			if _, filter, _, _ = topic.ParseShared(filter); topic.Match(filter, topicName) {
-				return true
-			}
+		if r := own.rule(); r.App == app && slices.ContainsFunc(r.Topics, func(filter string) bool { return topic.Match(filter, topicName) }) {
+			return true
 		}
 	}
 	return false

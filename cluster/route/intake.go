@@ -30,7 +30,8 @@ type intake struct {
 	work    sync.WaitGroup
 	refused refusals
 
-	sources sources
+	sources      sources
+	deduplicates func(app, topicName string) bool // see Port.Deduplicate; may be nil
 
 	using  sync.RWMutex   // read-locked while the Broker is called
 	broker *broker.Broker // nil before open and after close
@@ -95,7 +96,7 @@ func (in *intake) take(b *broker.Broker, r *received, via sink) {
 	defer l.mu.Unlock()
 	l.term = max(l.term, r.from.term)
 	var note *broker.Note
-	if r.ticket != 0 {
+	if r = in.withTicket(r); r.ticket != 0 {
 		if in.joins(r, via) {
 			return
 		}
@@ -192,7 +193,11 @@ func noteOf(r *received) *broker.Note {
 	if r.slot == 0 {
 		return &broker.Note{Key: strconv.FormatUint(r.ticket, 36), Ticket: r.ticket, Keep: keepTicket}
 	}
-	return &broker.Note{Key: strconv.Itoa(r.from.shard) + "." + strconv.FormatUint(r.slot, 36), Ticket: r.ticket, Keep: keepSlot}
+	keep := keepSlot
+	if r.flags&parcelWill != 0 && r.message.QoS == 1 { // there may be one for each client, and no shard repeats it for long
+		keep = keepTicket
+	}
+	return &broker.Note{Key: strconv.Itoa(r.from.shard) + "." + strconv.FormatUint(r.slot, 36), Ticket: r.ticket, Keep: keep}
 }
 
 // clone returns a copy that outlives the frame.
