@@ -28,7 +28,8 @@ func TestThreeNodes(t *testing.T) {
 		"TestTimeSent/2h0m0s":                 slow,
 		"TestIDsGrowByOne/sleep|two_restarts": slow,
 		"TestTimes/period_above_the_most":     slow,
-		"TestSlowPacket|TestUnreadable":       slow,
+		"TestUnreadable":                      "a cluster stops reading where a single node refuses the 17th waiting pull",
+		"TestSlowPacket":                      slow,
 	})
 }
 
@@ -212,6 +213,22 @@ func TestClusterShardFails(t *testing.T) {
 		back.wantFetch("with a new leader", "r", []int64{1, 2}, "1:1 2:2", 2)
 		back.wantMembers("with a new leader", 3)
 		stays.wantMembers("with a new leader", 3)
+	})
+}
+
+// A device reads its inbox while the shard that would have a retained broadcast has no leader.
+func TestClusterPullWithoutShard(t *testing.T) {
+	inBubble(t, setup{cluster: true}, func(s *testServer) {
+		down := shard.OfTopic("broadcast/"+testApp, shardtest.Shards)
+		n := (down + 1) % shardtest.Shards
+		c := s.userIn(n)
+		s.publish(userTopic(c.user), "hello", 1)
+		c.close()
+		s.broker.Cluster.Fail(down)
+		pass(30 * time.Second)
+		if got, _ := s.userIn(n).pull("peer", 0, 5); len(got) != 1 {
+			t.Errorf("got %q, want the message", bodies(got))
+		}
 	})
 }
 

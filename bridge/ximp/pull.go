@@ -63,12 +63,20 @@ func (c *conn) onGetInfo(sn uint64, r *packet.GetInfoRequest) {
 			c.refuse(sn, packet.CodeRead, packet.CodeRead.String())
 			return
 		}
-		*w = append(*w, p)
+		if *w = append(*w, p); c.pullsPause() {
+			c.pause()
+		}
 		c.arm()
 		return
 	}
 	c.pull(&p, state)
 	c.arm()
+}
+
+// pullsPause reports whether reading pauses because no further pull could wait. In a cluster, the first pulls always
+// wait until other shards have sent their retained messages, which is no reason to refuse any.
+func (c *conn) pullsPause() bool {
+	return c.ls.srv.cfg.Peers != nil && len(c.rare.waiting) == maxWaiting
 }
 
 // retryPulls answers the waiting pulls as soon as that is possible.
@@ -80,6 +88,9 @@ func (c *conn) retryPulls() {
 		state := c.fetch()
 		if !late && state == broker.ReadLater {
 			return
+		}
+		if c.pullsPause() {
+			c.resume()
 		}
 		if *w = (*w)[1:]; len(*w) == 0 {
 			*w = nil
