@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -12,9 +13,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-mqtt/holdfast/internal/randtest"
 	"github.com/holdfast-mqtt/holdfast/storage/badger"
@@ -209,6 +213,16 @@ func TestDamageIsFoundWhileRunning(t *testing.T) {
 	}
 }
 
+func TestCutTableIsFoundWhileRunning(t *testing.T) {
+	withTables(t, func(t *testing.T, c *testCluster, s served) {
+		n := c.others(s.node)[0]
+		path := n.spoilFile("data/*.sst", 20)
+		must(t, os.Truncate(path, 100))
+		time.Sleep(checkEvery + time.Minute)
+		wantDamaged(t, n, filepath.Base(path))
+	})
+}
+
 // The regular check may come too late for these, because the replica writes them anew.
 func TestCheckFindsDamagedRecords(t *testing.T) {
 	withTables(t, func(t *testing.T, c *testCluster, s served) {
@@ -226,13 +240,61 @@ func TestCheckFindsDamagedRecords(t *testing.T) {
 
 // Badger itself would answer that the key does not exist.
 func TestLeaderReadsDamagedTable(t *testing.T) {
-	withTables(t, func(t *testing.T, c *testCluster, s served) {
-		path := s.node.spoilFile("data/*.sst", 20)
-		if got, err := get(s.Store, "before"); err == nil {
-			t.Errorf("got %q, want an error", got)
+	for _, size := range []int64{-1, 0} {
+		t.Run(fmt.Sprint("cut to ", size), func(t *testing.T) {
+			withTables(t, func(t *testing.T, c *testCluster, s served) {
+				path := s.node.spoilFile("data/*.sst", 20)
+				if size >= 0 {
+					must(t, os.Truncate(path, size))
+				}
+				if got, err := get(s.Store, "before"); err == nil {
+					t.Errorf("got %q, want an error", got)
+				}
+				wantDamaged(t, s.node, filepath.Base(path))
+				wantValue(t, c.next(s), "before", "1")
+			})
+		})
+	}
+}
+
+// counter is the state of a group that is not a shard.
+type counter struct{ n atomic.Int64 }
+
+func (c *counter) Apply(*raft.Log) any                 { return c.n.Add(1) }
+func (c *counter) Snapshot() (raft.FSMSnapshot, error) { return c, nil }
+func (c *counter) Release()                            {}
+
+func (c *counter) Persist(sink raft.SnapshotSink) error {
+	_, err := fmt.Fprint(sink, c.n.Load())
+	return errors.Join(err, sink.Close())
+}
+
+func (c *counter) Restore(r io.ReadCloser) error {
+	var n int64
+	_, err := fmt.Fscan(r, &n)
+	c.n.Store(n)
+	return err
+}
+
+func TestDamagedSnapshotOfMetaGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newCluster(t, 0).add(0).start()
+		r, err := n.host.OpenRaft("meta", n.id, n.dir, new(counter))
+		must(t, err)
+		must(t, r.Bootstrap([]string{n.id}))
+		eventually(t, "an entry", func() bool { return r.Apply(nil, 0).Error() == nil })
+		must(t, errors.Join(r.Snapshot().Error(), r.Verify(), r.Close(), CheckRaft(n.dir)))
+		im := imageOf(t, n.dir)
+		for file, change := range map[string][2]string{"state.bin": {"1", "2"}, "meta.json": {n.id, "n9/1"}, "*.json": {"{", "["}} {
+			im.write(t, n.dir)
+			paths, _ := filepath.Glob(filepath.Join(n.dir, snapshotsDir, "*", file))
+			b, err := os.ReadFile(paths[0])
+			must(t, errors.Join(err, os.WriteFile(paths[0], bytes.ReplaceAll(b, []byte(change[0]), []byte(change[1])), 0o600)))
+			if _, err := n.host.OpenRaft("meta", n.id, n.dir, new(counter)); !errors.Is(err, ErrDamaged) {
+				t.Fatalf("%s: got %v, want ErrDamaged", file, err)
+			}
 		}
-		wantDamaged(t, s.node, path)
-		wantValue(t, c.next(s), "before", "1")
 	})
 }
 

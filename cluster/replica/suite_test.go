@@ -26,7 +26,30 @@ func patientCluster(t *testing.T, nodes int) *testCluster {
 // With two nodes, each write needs the follower.
 func TestStore(t *testing.T) {
 	t.Parallel()
-	storetest.Run(t, func(t *testing.T) broker.Store { return patientCluster(t, 2).leader().Store })
+	storetest.Run(t, func(t *testing.T) broker.Store {
+		c := patientCluster(t, 2)
+		s := c.leader()
+		t.Cleanup(func() { wantEqualReplicas(t, c, s) })
+		return s.Store
+	})
+}
+
+// wantEqualReplicas compares the checksums of all nodes. Replicas that differ for no reason would be given up.
+func wantEqualReplicas(t *testing.T, c *testCluster, s served) {
+	leader := s.node.groups[0].member.Load()
+	first, err := leader.answerChecksum(0)
+	must(t, err)
+	_, err = leader.answerChecksum(0) // it tells the followers that the first is committed
+	must(t, err)
+	want, err := leader.answerChecksum(first.index)
+	must(t, err)
+	for _, n := range c.others(s.node) {
+		m := n.groups[0].member.Load()
+		eventually(t, "the entry", func() bool { return m.machine.applied.Load() >= first.index })
+		if got, err := m.answerChecksum(first.index); got != want || err != nil {
+			t.Errorf("%s: got %+v, %v, want %+v", n.name, got, err, want)
+		}
+	}
 }
 
 // Each time, the Store is that of another node.

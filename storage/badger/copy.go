@@ -46,7 +46,8 @@ type Copy struct {
 
 	verifying turn                  // held while Damage verifies the tables
 	cleared   atomic.Uint64         // suspicions when the tables were last verified
-	damage    atomic.Pointer[error] // what Damage has found first
+	damage    atomic.Pointer[error] // the first of the scrubber's places
+	unusable  atomic.Pointer[error] // damage that the scrubber can't remove
 }
 
 // turn is a mutex that may be held while waiting for other nodes. Waiters get it in order, and do not
@@ -192,6 +193,12 @@ func (c *Copy) Backup(ctx context.Context, w io.Writer, still func() error) erro
 
 // Check is like Store.Check. The Copy must not be closed meanwhile.
 func (c *Copy) Check(ctx context.Context, report func(Fault)) (CheckResult, error) {
+	if err := c.verifyList(); errors.Is(err, ErrDamaged) {
+		if report != nil {
+			report(Fault{Err: err})
+		}
+		return CheckResult{Faults: 1}, nil
+	}
 	return c.base.Check(ctx, report)
 }
 
@@ -226,7 +233,7 @@ type CopyHealth struct {
 // Health returns the state of the disk. It does not wait for writes.
 func (c *Copy) Health() CopyHealth {
 	left := c.checkSpace(spaceBytes)
-	h := CopyHealth{Full: left != plenty, NoSpace: left == reserve, Damaged: c.base.scrub.places.Load() > 0}
+	h := CopyHealth{Full: left != plenty, NoSpace: left == reserve, Damaged: c.base.scrub.places.Load() > 0 || c.unusable.Load() != nil}
 	if broken := c.base.broken.Load(); broken != nil {
 		h.Broken = *broken
 	}

@@ -5,7 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -95,10 +98,13 @@ func (c *Copy) Damage() error {
 	if c.cleared.Load() != suspicions.Load() {
 		c.verifying.lock()
 		if now := suspicions.Load(); c.cleared.Load() != now {
-			s.failed(s.all(func() error { return nil }))
+			s.failed(c.verifyTables(func() error { return nil }))
 			c.cleared.Store(now)
 		}
 		c.verifying.unlock()
+	}
+	if err := c.unusable.Load(); err != nil {
+		return *err
 	}
 	if s.places.Load() == 0 {
 		return nil
@@ -123,7 +129,7 @@ func (c *Copy) Checksum(ctx context.Context, horizon time.Time, still func(high 
 	h := xxhash.New()
 	err := c.view(func() error { return still(c.high) }, func(txn *bdb.Txn) error {
 		p := progress{s: c.base, ctx: ctx}
-		if err := c.verifyTables(&p); err != nil {
+		if err := c.verifyTables(p.ended); err != nil {
 			return err
 		}
 		it := iterate(txn, nil)
@@ -163,17 +169,36 @@ func (c *Copy) Checksum(ctx context.Context, horizon time.Time, still func(high 
 	return h.Sum64(), err
 }
 
-// verifyTables is scrubber.all, but also notices files that the next start would miss.
-func (c *Copy) verifyTables(p *progress) error {
-	s := c.base
-	err := s.scrub.all(p.ended)
-	if errors.Is(err, ErrManifest) { // Badger may have been writing it
-		err = s.scrub.all(p.ended)
+// verifyTables is scrubber.all, but also notices damage with which Badger could not be opened again.
+func (c *Copy) verifyTables(step func() error) error {
+	if err := c.verifyList(); err != nil {
+		return err
 	}
-	if errors.Is(err, ErrManifest) || errors.Is(err, errIndex) {
-		return fmt.Errorf("%w: %s: %w", ErrDamaged, s.opts.Dir, err)
+	return c.base.scrub.all(step)
+}
+
+// verifyList makes sure that the MANIFEST can be read, and that the tables it lists can be opened.
+func (c *Copy) verifyList() error {
+	s, last := c.base.scrub, ""
+	for {
+		m, err := readManifest(s.dir)
+		for _, id := range slices.Sorted(maps.Keys(m.Tables)) {
+			var t *tableFile
+			if t, err = s.openTable(id); err != nil {
+				break
+			}
+			t.Close()
+		}
+		if !errors.Is(err, ErrManifest) && !errors.Is(err, errIndex) && !errors.Is(err, errGone) && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if err.Error() == last { // once may be a compaction, which changes the MANIFEST before it deletes tables
+			err = fmt.Errorf("%w: %s: %w", ErrDamaged, s.dir, err)
+			c.unusable.Store(&err)
+			return err
+		}
+		last = err.Error()
 	}
-	return err
 }
 
 // isReplicated reports whether a key comes from the replicated log. Each Copy writes the others by itself.

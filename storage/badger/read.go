@@ -2,6 +2,7 @@ package badger
 
 import (
 	"fmt"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 
@@ -133,8 +134,10 @@ type readRefused func(error)
 // Committed implements broker.Commit.
 func (r readRefused) Committed(err error) { r(err) }
 
-// guard runs f and returns a panic as an error. Badger panics when it finds a corrupt file.
+// guard runs f and returns a panic as an error. Badger panics when it finds a corrupt file. A file that
+// is cut or can't be read causes a fault in its memory map.
 func guard(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
 			suspicions.Add(1)
