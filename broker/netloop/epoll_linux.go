@@ -170,17 +170,38 @@ func (l *Loop) handle(ev *unix.EpollEvent) {
 	}
 }
 
-// hungUp is called when the peer has gone completely and the connection is not being read. A reset
-// ends the connection. An orderly end looks like this only on Unix sockets. If reading was only
-// paused, what the peer sent before is processed first. epoll would report the end again and again,
-// so the socket is not watched until reading resumes.
+// hungUp is called when the peer has gone completely and the connection is not being read. An
+// orderly end looks like this only on Unix sockets. If reading was only paused, what the peer sent
+// before is processed first.
 func (c *Conn) hungUp() {
 	err := c.socketError()
-	if !c.held() || !errors.Is(err, ErrPeerGone) || c.control(unix.EPOLL_CTL_DEL, 0) != nil {
-		c.finish(err)
+	if orderly := c.held() && errors.Is(err, ErrPeerGone); orderly && c.unwatch() || c.outlastsReset(err) {
 		return
 	}
+	c.finish(err)
+}
+
+// outlastsReset reports whether the connection stays open after an error of its socket. A peer that closes
+// without reading its answers causes a reset, and what it has sent before still counts. Reading finds the end
+// when the handler is done with that.
+func (c *Conn) outlastsReset(err error) bool {
+	switch {
+	case c.nc != nil, c.ended, c.throttle, !errors.Is(err, unix.ECONNRESET) && !errors.Is(err, unix.EPIPE):
+		return false
+	case !c.paused && (c.due() || c.unreadBytes() > 0):
+		return true
+	}
+	return !c.relays() && (!c.paused || len(c.in) == 0) && c.keptOpen() && c.unwatch()
+}
+
+// unwatch takes the socket of a connection that is held out of epoll, which would report its end again and
+// again. It is watched again when reading resumes.
+func (c *Conn) unwatch() bool {
+	if c.interest != unwatched && c.control(unix.EPOLL_CTL_DEL, 0) != nil {
+		return false
+	}
 	c.interest = unwatched
+	return true
 }
 
 func (p *epoll) lookup(fd, gen int32) *Conn {
@@ -247,7 +268,7 @@ func (c *Conn) updateInterest() {
 	}
 }
 
-// unwatched is the interest of a connection that the poller does not watch: see hungUp.
+// unwatched is the interest of a connection that the poller does not watch: see unwatch.
 const unwatched = ^uint32(0)
 
 func (c *Conn) control(op int, interest uint32) error {

@@ -50,3 +50,5 @@ func newDoor(*Listener, syscall.RawConn, bool) (*door, error) { return nil, ErrU
 
 func (*door) open() error { return ErrUnsupported }
 func (*door) close()      {}
+
+func (c *Conn) outlastsReset(error) bool { return false }

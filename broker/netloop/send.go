@@ -267,7 +267,9 @@ func (t *writeErrorTask) Run(*Loop) {
 	c.mu.Lock()
 	err := *c.writeErr
 	c.mu.Unlock()
-	c.finish(err)
+	if !c.outlastsReset(err) {
+		c.finish(err)
+	}
 }
 
 // throttleIfFlooded stops reading from a peer that causes answers but does not read them.
