@@ -93,8 +93,9 @@ func (p *publishing) narrow(m *Message, to *matches) (settled int) {
 // handAway makes the publisher wait until a member of the group in another shard has the message.
 func (p *publishing) handAway(group string, m *Message) {
 	var hops uint8
-	if p.arrival != nil {
-		hops = p.arrival.Hops
+	var sole bool
+	if in := p.arrival; in != nil {
+		hops, sole = in.Hops, !in.Subscribers && len(in.Groups) == 1
 	}
 	op := p.waits()
 	p.relayed = true
@@ -102,5 +103,5 @@ func (p *publishing) handAway(group string, m *Message) {
 		op.finish(QuotaExceeded)
 		return
 	}
-	p.App.handAway(group, m, hops, op)
+	p.App.handAway(group, m, hops, sole, op)
 }

@@ -45,6 +45,7 @@ type Forward struct {
 	box     Mailbox    // keeps the receipt; 0 if none is stored
 	id      PacketID
 	print   uint64
+	sole    bool         // it is handed on, and had come to this shard for nobody but Group
 	stored  *consignment // nil unless this shard repeats the message by itself
 	note    *Note        // as in Publish
 }
@@ -177,6 +178,7 @@ func (f *Forward) Done(r Result, reached uint64) {
 		return
 	case op == nil:
 		return
+	case f.sole && r == NoSubscribers: // so that the shard that sent it can count its loss
 	case f.Group != "" && r.OK():
 		r = Accepted // the message may have had other subscribers
 	case f.Group != "":
@@ -196,8 +198,8 @@ const maxHops = 4
 
 // handAway gives a message to a member of its Shared Subscription in another shard, because this one has
 // none left. op gets the result.
-func (a *App) handAway(group string, m *Message, hops uint8, op *publishOp) {
-	f := &Forward{App: a.name, Message: m.Keep(), Group: group, Hops: hops + 1, Attended: true, app: a, op: op}
+func (a *App) handAway(group string, m *Message, hops uint8, sole bool, op *publishOp) {
+	f := &Forward{App: a.name, Message: m.Keep(), Group: group, Hops: hops + 1, Attended: true, app: a, op: op, sole: sole}
 	if op.note != nil {
 		op.note.divert(f)
 	}

@@ -60,6 +60,7 @@ type backlog struct {
 
 	// Retained messages for new subscriptions.
 	jobs       []retainedJob
+	jobSeq     uint64            // place in the mailbox of the last one that a job has queued
 	lastJob    uint32            // number of the newest
 	superseded map[uint64]uint32 // lastJob when a message was taken, by a hash of its Topic Name
 	reads      *shardReads       // nil until a job asks other shards

@@ -100,6 +100,9 @@ func (n *Note) accept(p *publishing, verdict Interception) Result {
 		op.note = n
 	}
 	result := p.passOnce(verdict, noteStore{n})
+	if !result.OK() && result != Rejected {
+		p.sc.of(p.App).Refused.add(1)
+	}
 	for _, who := range p.lack {
 		op.lack(who)
 	}

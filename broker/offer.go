@@ -26,6 +26,9 @@ func (s *Session) offerLocked(p *publishing, it *item) (r Result) {
 		return s.offerAsleep(p, it)
 	case it.qos == 0:
 		s.offerQoS0(sc, it)
+		if s.backlog != nil && it.msg.Retain {
+			s.dropReplaced(sc, it.msg.TopicName)
+		}
 		return Accepted
 	case s.started() && s.caughtUp() && s.windowOpen() && !s.persistent() && !it.addressed:
 		r = s.sendNow(p, it)

@@ -39,15 +39,20 @@ func (s *Session) Conclude(id PacketID, result Result) Completion {
 // Release ends a QoS 2 publish of the client (PUBREL). It returns Accepted, or Pending if c is
 // notified once the release is on disk. The front must not acknowledge the release before that: the
 // client could then use the Packet Identifier again, and its new message would be taken for a
-// repetition. Release returns NoSubscribers if there is no publish with that identifier, and Stale
-// if a newer connection owns the Session.
+// repetition. Release returns NoSubscribers if no publish with that identifier was accepted, and
+// Stale if a newer connection owns the Session.
 func (s *Session) Release(epoch uint64, id PacketID, c Commit) Result {
+	return s.dropReceipt(epoch, id, false, c)
+}
+
+// dropReceipt is Release. With refusedToo it also drops what is kept of a publish that was refused.
+func (s *Session) dropReceipt(epoch uint64, id PacketID, refusedToo bool, c Commit) Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.epoch.Load() != epoch || s.asleep():
 		return Stale
-	case s.extra == nil || !s.extra.receipts.release(id):
+	case s.extra == nil, !refusedToo && s.extra.receipts.refused(id), !s.extra.receipts.release(id):
 		return NoSubscribers
 	}
 	return s.removeReceipt(id, c)
@@ -63,7 +68,7 @@ func (s *Session) Forget(epoch uint64, id PacketID, c Commit) Result {
 	if later {
 		return Pending
 	}
-	return s.Release(epoch, id, c)
+	return s.dropReceipt(epoch, id, true, c)
 }
 
 // removeReceipt removes a receipt from the Store. It returns Accepted if there is none to remove,

@@ -97,6 +97,12 @@ func (rs *receipts) conclude(id PacketID, accepted bool) receipt {
 	return r
 }
 
+// refused reports whether the publish with that identifier was refused, and only its repetition needs the receipt.
+func (rs *receipts) refused(id PacketID) bool {
+	r := rs.m[id]
+	return !r.pending && len(r.partial.Given) > 0
+}
+
 // release ends the publish with that identifier. It reports whether the release is expected: there
 // is such a publish, and it has a result. A repeated release is expected, too, as long as the first
 // one may not be on disk.

@@ -134,6 +134,7 @@ func (s *Session) sendRetained(sc *Scratch, job *retainedJob) bool {
 		}
 		k := it.keep()
 		s.enqueue(sc, &k, nil)
+		s.backlog.jobSeq = k.seq
 		job.pass()
 		return s.drain(sc)
 	}

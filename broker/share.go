@@ -113,7 +113,7 @@ func (a *App) handOn(sc *Scratch, it item) {
 		a.broker.consigned.add(&Forward{App: a.name, Message: it.msg, Group: groupFilter(it.group)})
 		return
 	case it.group.Len() == 0:
-		a.handAway(groupFilter(it.group), it.msg, 0, op)
+		a.handAway(groupFilter(it.group), it.msg, 0, false, op)
 		return
 	}
 	p := publishing{sc: sc, Publish: Publish{App: a, Message: it.msg}, op: op, attended: op != nil}

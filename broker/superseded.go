@@ -103,6 +103,19 @@ func (s *Session) retainedAtHand(j *retainedJob, name string) *Message {
 	return m.Keep()
 }
 
+// dropReplaced removes a retained message that waits in the queue, because QoS 0 has passed it with its
+// replacement. Jobs queue a message only if nothing else waits, so it is the first.
+func (s *Session) dropReplaced(sc *Scratch, name string) {
+	b := s.backlog
+	if b.jobSeq == 0 || b.queued.Len() == 0 || s.link == nil || !s.started() {
+		return
+	}
+	if first := b.queued.At(0); first.seq == b.jobSeq && !first.dup && first.msg.TopicName == name {
+		s.dequeue(sc, true)
+		s.pump(sc)
+	}
+}
+
 // took must be called when the Session has sent or kept a message that was offered to it.
 func (l *live) took(m *Message) {
 	if l.owesRetained() {
