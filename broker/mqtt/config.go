@@ -61,6 +61,8 @@ type Config struct {
 	// Usage is set by a node of a cluster. The topics below $SYS then have the figures of the whole cluster. Other
 	// programs leave it nil.
 	Usage *usage.Table
+
+	pingWait time.Duration // replaces maxPingWait in tests; negative means none
 }
 
 func (c Config) withDefaults() Config {

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -162,7 +163,7 @@ func (c *conn) onPing(f packet.Frame) error {
 		return nil
 	}
 	q := c.queue()
-	q.pingBy, q.pingFlushed = c.nc.Now()+maxPingWait, false
+	q.pingBy, q.pingFlushed = c.nc.Now()+cmp.Or(c.ls.srv.cfg.pingWait, maxPingWait), false
 	c.armTimer()
 	c.proceed()
 	return nil

@@ -16,11 +16,21 @@ const (
 	messageUrgent = 8
 )
 
+// wallClock is what the end of a message is measured from on its way.
+var wallClock = time.Now
+
+// StopClockForTest is for Brokers whose clock stands still: their messages then keep their ends on the way. No Router
+// may run when it or restore is called, and no Broker's clock may be before at.
+func StopClockForTest(at time.Time) (restore func()) {
+	wallClock = func() time.Time { return at }
+	return func() { wallClock = time.Now }
+}
+
 // appendMessage encodes m. Its end travels as the time that is left, since the clocks of nodes may differ.
 func appendMessage(b []byte, m *broker.Message) []byte {
 	var life uint64
 	if !m.Expires.IsZero() {
-		life = 1 + uint64(max(time.Until(m.Expires).Milliseconds(), 0))
+		life = 1 + uint64(max(m.Expires.Sub(wallClock()).Milliseconds(), 0))
 	}
 	b = appendNumbers(b, uint64(m.QoS)|flagIf(m.Retain, messageRetain)|flagIf(m.Urgent, messageUrgent), life, uint64(m.Published))
 	b = appendText(b, m.TopicName, m.Publisher, m.ID)
@@ -32,7 +42,7 @@ func (f *fields) message() broker.Message {
 	flags, life := f.number(), f.number()
 	m := broker.Message{QoS: broker.QoS(flags & messageQoS), Retain: flags&messageRetain != 0, Urgent: flags&messageUrgent != 0, Published: int64(f.number())}
 	if life > 0 {
-		m.Expires = time.Now().Add(time.Duration(min(life-1, math.MaxUint32*1000)) * time.Millisecond)
+		m.Expires = wallClock().Add(time.Duration(min(life-1, math.MaxUint32*1000)) * time.Millisecond)
 	}
 	m.TopicName, m.Publisher, m.ID = f.borrowed(), f.borrowed(), f.text()
 	if m.Properties, m.Payload = f.bytes(), f.bytes(); len(m.Properties) == 0 {

@@ -151,8 +151,11 @@ func (c *Cluster) Shards() int { return c.cfg.Shards }
 func (c *Cluster) Node(i int) *node.Node { return c.nodes[i%len(c.nodes)] }
 
 // Address returns HOST:PORT of the first listener of node i.
-func (c *Cluster) Address(i int) string {
-	_, rest, _ := strings.Cut(c.Node(i).Addresses()[0], "://")
+func (c *Cluster) Address(i int) string { return c.ListenerAddress(i, 0) }
+
+// ListenerAddress returns HOST:PORT of a listener of node i, counted in the order of the setting listen.
+func (c *Cluster) ListenerAddress(i, listener int) string {
+	_, rest, _ := strings.Cut(c.Node(i).Addresses()[listener], "://")
 	address, _, _ := strings.Cut(rest, "/")
 	return address
 }

@@ -5,7 +5,7 @@
 // the versions use different numbers: "v5 [" and a label and "]". It stands in a comment or in the
 // name of a table's entry. A version applies to all labels that follow it in one list. "to" between
 // two labels means all from the first to the second. In a script (testdata, "== title") citations
-// stand in comments.
+// stand in comments. Scripts also prove their statements for a cluster, unless cluster.txt says otherwise.
 //
 // The tests of this package fail in three cases: a citation names no statement, a statement that
 // binds a server has no test and is not in unproven.txt, or docs/conformance.md differs from the

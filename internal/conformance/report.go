@@ -25,6 +25,7 @@ a citation without a statement, a statement without a test and a page that is ou
 
 `)
 	writeSummary(&b, s)
+	writeCluster(&b, s)
 	for _, v := range Versions {
 		c := s.Catalogues[v]
 		fmt.Fprintf(&b, "\n## %s\n", versionNames[v])
@@ -37,9 +38,9 @@ a citation without a statement, a statement without a test and a page that is ou
 }
 
 func writeSummary(b *strings.Builder, s *Survey) {
-	b.WriteString("| | statements | bind a server | proven | declined | not proven yet |\n|---|---|---|---|---|---|\n")
+	b.WriteString("| | statements | bind a server | proven | of these, on a cluster | declined | not proven yet |\n|---|---|---|---|---|---|---|\n")
 	for _, v := range Versions {
-		var server, proven, declined, missing int
+		var server, proven, onCluster, declined, missing int
 		c := s.Catalogues[v]
 		for _, st := range c.Statements {
 			if st.Binds == BindsClient {
@@ -51,11 +52,41 @@ func writeSummary(b *strings.Builder, s *Survey) {
 				declined++
 			case len(s.Proofs(v, st.Label)) > 0:
 				proven++
+				if s.OnCluster(v, st.Label) == Spread {
+					onCluster++
+				}
 			default:
 				missing++
 			}
 		}
-		fmt.Fprintf(b, "| %s | %d | %d | %d | %d | %d |\n", versionNames[v], len(c.Statements), server, proven, declined, missing)
+		fmt.Fprintf(b, "| %s | %d | %d | %d | %d | %d | %d |\n", versionNames[v], len(c.Statements), server, proven, onCluster, declined, missing)
+	}
+}
+
+// clusterCells are the words of the column "cluster".
+var clusterCells = map[Play]string{Spread: "yes", OneShard: string(OneShard), NotPlayed: "no"}
+
+func writeCluster(b *strings.Builder, s *Survey) {
+	b.WriteString(`
+## On a cluster
+
+TestScriptsOnCluster plays the scripts and the cases of ` + tableTest + ` on three nodes, with the clients spread over nodes and shards. The column
+"cluster" says whether a proof of the statement is among them: "yes", "one shard" if only on three nodes with a single shard, or "no". The answers
+must be those of one node, but a PINGRESP may come later. Where a script makes publishes wait, the cluster's wait before PINGRESP is turned off.
+Other Go tests run on one node, or on the codec that all nodes share.
+
+These scripts are played in another way, or not at all:
+
+| scripts | on a cluster | reason |
+|---|---|---|
+`)
+	for rest := s.Exceptions; len(rest) > 0; {
+		first := rest[0]
+		var scripts []string
+		for ; len(rest) > 0 && rest[0].Reason == first.Reason && rest[0].Play == first.Play; rest = rest[1:] {
+			scripts = append(scripts, cell(rest[0].Script))
+		}
+		fmt.Fprintf(b, "| %s | %s | %s |\n", strings.Join(scripts, "<br>"), first.Play, cell(first.Reason))
 	}
 }
 
@@ -68,9 +99,9 @@ func writeStatements(b *strings.Builder, s *Survey, c *Catalogue) {
 		}
 		if st.Chapter != chapter {
 			chapter = st.Chapter
-			fmt.Fprintf(b, "\n### %s\n\n| statement | subject | proof |\n|---|---|---|\n", chapter)
+			fmt.Fprintf(b, "\n### %s\n\n| statement | subject | cluster | proof |\n|---|---|---|---|\n", chapter)
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", st.Label, cell(st.Subject), proofCell(proofs))
+		fmt.Fprintf(b, "| %s | %s | %s | %s |\n", st.Label, cell(st.Subject), clusterCells[s.OnCluster(c.Version, st.Label)], proofCell(proofs))
 	}
 }
 

@@ -14,6 +14,7 @@ const (
 	catalogueFolder = "broker/mqtt/testdata/conformance/"
 	scriptFolder    = "broker/mqtt/testdata/script"
 	unprovenFile    = catalogueFolder + "unproven.txt"
+	clusterFile     = catalogueFolder + "cluster.txt"
 )
 
 // testFolders are the folders whose tests may cite statements, including subfolders.
@@ -24,6 +25,8 @@ type Survey struct {
 	Catalogues map[Version]*Catalogue
 	// Unproven lists the statements in unproven.txt, written "v5 MQTT-…".
 	Unproven []string
+	// Exceptions lists the scripts in cluster.txt.
+	Exceptions []Exception
 
 	proofs map[Version]map[string][]Citation // by label
 }
@@ -69,6 +72,12 @@ func Load(fsys fs.FS) (*Survey, error) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 			s.Unproven = append(s.Unproven, line)
 		}
+	}
+	if text, err = fs.ReadFile(fsys, clusterFile); err != nil {
+		return nil, err
+	}
+	if s.Exceptions, err = ReadExceptions(string(text)); err != nil {
+		return nil, err
 	}
 	all, err := readTests(fsys)
 	faults := []error{err}
