@@ -164,6 +164,8 @@ crash: build ## Kill the server CRASH_ROUNDS times (default 60) under load and l
 # How long `chaos` runs with each number of nodes. CRASH_SEED brings the faults of an earlier run again.
 CHAOS_MINUTES ?= 30
 CHAOS_NODES   ?= 3 5
+# Messages a second that its bulk publishers offer.
+CHAOS_RATE    ?= 6000
 
 # The program with a clock that the test can set. It takes the installed Go: the files of a fetched one can't be replaced.
 .PHONY: chaos-binary
@@ -178,7 +180,7 @@ chaos-binary:
 .PHONY: chaos
 chaos: install-tools chaos-binary ## Clusters of 3 and 5 nodes under random faults, CHAOS_MINUTES (default 30) each; needs root
 	for nodes in $(CHAOS_NODES); do \
-		SYSTEM_TEST_BINARY=$(BIN)/chaos/holdfast CHAOS_NODES=$$nodes CHAOS_MINUTES=$(CHAOS_MINUTES) CRASH_SEED=$(CRASH_SEED) \
+		SYSTEM_TEST_BINARY=$(BIN)/chaos/holdfast CHAOS_NODES=$$nodes CHAOS_MINUTES=$(CHAOS_MINUTES) CHAOS_RATE=$(CHAOS_RATE) CRASH_SEED=$(CRASH_SEED) \
 		go test -count=1 -timeout 0 -v -tags system -run '^TestChaos$$' ./internal/crash || exit 1; done
 
 # The database of vulnerabilities. Without VULNDB it is the one of the day in VULNDBMODULE, so that the answer does not change

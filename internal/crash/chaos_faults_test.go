@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -20,6 +21,7 @@ type mishap struct {
 }
 
 var mishaps = []mishap{
+	{name: "damaged file", strike: (*site).damage, alone: true}, // see rage for its place
 	{name: "SIGKILL", strike: restartAfter(syscall.SIGKILL)},
 	{name: "SIGTERM", strike: restartAfter(syscall.SIGTERM)},
 	{name: "SIGSTOP", strike: (*site).freeze},
@@ -98,18 +100,19 @@ func (s *site) flap(h *host, rng *rand.Rand, _ func()) {
 
 // fill leaves less space than storage.min_free, or none at all.
 func (s *site) fill(h *host, rng *rand.Rand, meanwhile func()) {
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(filepath.Join(s.dir, h.name), &fs); err != nil {
+	defer s.disks.fill()() // until revive has given the node time to notice the space
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(filepath.Join(s.dir, h.name), &disk); err != nil {
 		s.t.Fatal(err)
 	}
 	left := []uint64{0, 64, 256}[rng.IntN(3)]
 	s.say("  leaves %d MiB", left)
 	if !s.whole { // a file would take that much RAM
-		s.sh("mount -o remount,size=%d %s", (fs.Blocks-fs.Bfree)*uint64(fs.Bsize)+max(left, 64)<<20, h.name)
+		s.sh("mount -o remount,size=%d %s", (disk.Blocks-disk.Bfree)*uint64(disk.Bsize)+max(left, 64)<<20, h.name)
 		meanwhile()
 		s.sh("mount -o remount,size=2G %s", h.name)
 	} else {
-		s.sh("fallocate -l %d %[2]s/filler || test -s %[2]s/filler", fs.Bavail*uint64(fs.Bsize)-left<<20, h.name)
+		s.sh("fallocate -l %d %[2]s/filler || test -s %[2]s/filler", disk.Bavail*uint64(disk.Bsize)-left<<20, h.name)
 		meanwhile()
 		s.sh("rm %s/filler", h.name)
 	}
@@ -165,9 +168,14 @@ func (s *site) rage(rng *rand.Rand, d time.Duration) (faults int) {
 		s.say("%s: %s", h.name, m.name)
 		m.strike(s, h, rng, meanwhile)
 		s.say("%s: %s is over", h.name, m.name)
+		s.checkLogs()
 	}
 	for began, first := time.Now(), true; ; first = false {
-		for _, i := range rng.Perm(len(mishaps)) {
+		order := rng.Perm(len(mishaps))
+		if !s.whole { // damage waits for health, which takes no time at the beginning
+			order[slices.Index(order, 0)], order[0] = order[0], 0
+		}
+		for _, i := range order {
 			m, second, victims := mishaps[i], mishaps[rng.IntN(len(mishaps))], rng.Perm(len(s.hosts))
 			switch {
 			case s.t.Failed() || !first && time.Since(began) >= d:

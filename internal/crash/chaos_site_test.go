@@ -22,18 +22,22 @@ import (
 // site is a cluster whose nodes each have a network namespace, a file system and a clock. The namespace of the
 // test is the router between them, and has no way out.
 type site struct {
-	t      *testing.T
-	binary string
-	dir    string
-	whole  bool // disks can stall and clocks can jump
-	began  time.Time
-	hosts  []*host
+	t       *testing.T
+	binary  string
+	dir     string
+	whole   bool // disks can stall and clocks can jump
+	began   time.Time
+	disks   disks
+	hosts   []*host
+	env     []string         // further variables for the nodes
+	damaged map[string]*host // by the name of a shard's directory: where its files get damaged
 }
 
 // host is the machine of one node.
 type host struct {
 	name, ip string
 	binary   string // if not empty, it replaces the site's
+	logRead  int64  // how many bytes of its log checkLogs has read
 	cmd      *exec.Cmd
 	exit     chan struct{} // closed when cmd has ended
 }
@@ -57,7 +61,7 @@ func isolated(t *testing.T) bool {
 }
 
 func newSite(t *testing.T, program string, nodes int, whole bool) *site {
-	s := &site{t: t, binary: program, whole: whole, began: time.Now()}
+	s := &site{t: t, binary: program, whole: whole, began: time.Now(), damaged: make(map[string]*host)}
 	var err error
 	if s.dir, err = os.MkdirTemp("", "holdfast-chaos-"); err != nil {
 		t.Fatal(err)
@@ -108,6 +112,7 @@ func (s *site) start(h *host) {
 	// Mailboxes must not overflow while their clients are away.
 	cmd.Env = append(os.Environ(), "HOLDFAST_BROKER_MAX_QUEUED_MESSAGES=1000000", "HOLDFAST_BROKER_MAX_QUEUED_BYTES=1GiB",
 		"HOLDFAST_STORAGE_LOG_MESSAGES=100000", "HOLDFAST_PUSH_GROUP_TOPICS=true", "CHAOS_CLOCK="+h.name+".clock")
+	cmd.Env = append(cmd.Env, s.env...)
 	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = s.dir, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
@@ -178,6 +183,14 @@ func (h *host) call(method, path string, answer any) error {
 		return fmt.Errorf("%s %s: %s", method, path, res.Status)
 	}
 	return json.NewDecoder(res.Body).Decode(answer)
+}
+
+// overview returns what the first node says about the cluster.
+func (s *site) overview() (c overview.Cluster) {
+	if err := s.hosts[0].call(http.MethodGet, "/v1/cluster", &c); err != nil {
+		s.t.Fatal(err)
+	}
+	return c
 }
 
 // awaitHealth waits until each node says that all copies of all shards are current.

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-mqtt/holdfast/broker/mqtt/packet"
 )
 
-// TestChaos runs the mixed load on a cluster, with each client connecting to any node. Without CHAOS_MINUTES
+// TestChaos runs the mixed load and fullLoad on a cluster, with each client connecting to any node. Without CHAOS_MINUTES
 // each kind of fault comes once, except those that need root and the special binary of `make chaos`.
 func TestChaos(t *testing.T) {
 	if !isolated(t) {
@@ -25,23 +25,31 @@ func TestChaos(t *testing.T) {
 	minutes := setting(t, "CHAOS_MINUTES", 0)
 	s := newSite(t, os.Getenv("SYSTEM_TEST_BINARY"), int(setting(t, "CHAOS_NODES", 3)), minutes > 0)
 	s.began, r.ledger.cluster = r.ledger.began, true
+	chaosLoad(r, s.addresses("1883"))
+	f := newFullLoad(s, r, int(setting(t, "CHAOS_RATE", 150)))
 	for _, h := range s.hosts {
 		s.start(h)
 	}
 	s.awaitHealth()
-	chaosLoad(r, s.addresses("1883"))
 	bindGroup(s, r)
 	r.live(t.Context())
+	stopLoad, finishChecks := f.start(t.Context())
+	defer finishChecks()
 	p := &prober{ledger: r.ledger, addresses: s.addresses("1883")}
 	stopProbes := p.start(t.Context())
 	defer stopProbes()
+	began := time.Now()
 	pause(t.Context(), settleFor, nil)
 
 	faults := s.rage(rand.New(rand.NewPCG(r.seed, 1<<32)), time.Duration(minutes)*time.Minute)
 	s.awaitHealth()
 	stopProbes()
+	stopLoad()
+	lasted := time.Since(began)
 	p.dismiss(t.Context())
 	r.drain(t.Context(), 2*patience)
+	f.receipts.finish(t.Context(), patience)
+	finishChecks()
 	r.stop()
 	r.wg.Wait()
 	for i, topic := range r.ledger.topics {
@@ -49,10 +57,12 @@ func TestChaos(t *testing.T) {
 			t.Errorf("%s has no retained message", topic.name)
 		}
 	}
+	s.checkStores()
 	t.Logf("%d nodes, %d faults, %d takeovers, %d retained messages read", len(s.hosts), faults, r.ledger.takeovers, r.ledger.readings)
 	if r.ledger.takeovers == 0 {
 		t.Error("no connection was taken over: the run proves nothing")
 	}
+	f.judge(lasted)
 	judge(t, r)
 }
 

@@ -52,8 +52,10 @@ func (l *ledger) missing() (n int) {
 	defer l.mu.Unlock()
 	for _, s := range l.streams {
 		for _, r := range s.recipients {
-			for range s.acked.without(r.got, r.from) {
-				n++
+			for number := range s.acked.without(r.got, r.from) {
+				if !s.topic.will || !s.excused.has(number) {
+					n++
+				}
 			}
 		}
 	}
@@ -109,6 +111,7 @@ func (l *ledger) checkAcked(end bool) (faults []fault) {
 				}
 				m := l.messages[s.key(n)]
 				switch {
+				case s.topic.will && s.excused.has(n):
 				case s.topic.will && (end || m != nil && time.Since(l.began) > m.events[len(m.events)-1].at+willWait):
 					faults = append(faults, fault{ruleWill, fmt.Sprintf("the Will %s has not come to %s", s.key(n), r.name), m})
 				case passed && (end || !s.excused.has(n)):

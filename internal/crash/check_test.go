@@ -19,6 +19,7 @@ import (
 //	kill                      the server ends and another one starts
 //	cluster                   the server is a cluster
 //	strict                    publisher 0 keeps its order when it sends again
+//	full                      a disk is full for a moment
 //	twin served|closed        a connection is asked something after it was taken over
 //	reads CLIENT MESSAGE      a new subscription gets a retained message
 //	2s                        time passes
@@ -40,6 +41,8 @@ func play(t *testing.T, story string) *ledger {
 			l.cluster = true
 		case f[0] == "strict":
 			l.keepsOrder[0] = true
+		case f[0] == "full":
+			(&disks{ledger: l}).fill()()
 		case f[0] == "twin":
 			l.tookOver("c", f[1] == "served")
 		case f[0] == "reads":
@@ -92,6 +95,8 @@ func TestCheck(t *testing.T) {
 		{"Wills in any order", "sub 1 d 1; send 0 d0; acked 0 d0; send 0 d1; acked 0 d1; gets 1 d1; gets 1 d0", nil},
 		{"Will lost", "sub 1 d 1; send 0 d0; acked 0 d0", []rule{ruleWill}},
 		{"Will without CONNACK, or DISCONNECT in doubt", "sub 1 d 1; send 0 d0; send 0 d1; gets 1 d1", nil},
+		{"Will meets a full disk", "sub 1 d 1; send 0 d0; acked 0 d0; 1s; full", nil},
+		{"Will lost long before a full disk", "sub 1 d 1; send 0 d0; acked 0 d0; 11s; full", []rule{ruleWill}},
 		{"Will deleted", "sub 1 d 1; send 0 d0; cancels 0 d0", nil},
 		{"Will after DISCONNECT", "sub 1 d 1; send 0 d0; cancels 0 d0; gets 1 d0", []rule{ruleWill}},
 		{"Will before the proof of DISCONNECT", "sub 1 d 1; send 0 d0; gets 1 d0; cancels 0 d0", []rule{ruleWill}},

@@ -37,13 +37,37 @@
 //
 // # Chaos
 //
-// TestChaos runs the clients on a cluster while its processes, network, disks and clocks fail. It prints its
-// seed and a timeline. The seed gives the same faults in the same order; how they meet the messages is up to
-// the machine. In a cluster, QoS 1 may return after a change of leader, and a message that was refused or sent
-// again may be overtaken. There are two more rules:
+// TestChaos runs the clients on a cluster while its processes, network, disks and clocks fail, and while files of
+// its replicas are damaged. It adds publishers that offer CHAOS_RATE messages a second, pushes over HTTP, a webhook
+// and clients with Wills. The rules hold for all these messages. A push is acknowledged by an answer with success,
+// and the webhook's service is a subscriber that ignores numbers which it has seen.
+//
+// In a cluster, QoS 1 may return after a change of leader. A message may be overtaken if its publisher has given it
+// up after a refusal, or has sent it again with MQTT 5, where it may have missed one. With MQTT 3, and for pushes
+// that are repeated with their idempotency keys, the order always holds. There are six more rules:
 //
 //	single    a connection answers nothing that it is asked after a newer one of its Client Identifier has a CONNACK
 //	retained  a new subscription gets no older message than the last retained one that was acknowledged before
+//	receipt   an acknowledged push keeps its ID and has a receipt, which never says more than the devices have got,
+//	          and in the end says that all have acknowledged
+//	webhook   a repetition has the same number, and no other message has it
+//	will      a Will that got a CONNACK is published if its connection ends without
+//	          DISCONNECT, and is not if the server has certainly taken one (see willClient)
+//	intact    no node finds a replica damaged, or different from the others, unless the test has damaged it; in
+//	          the end `holdfast store check` passes on all nodes
+//
+// A full disk excuses two things: a receipt that lacks an acknowledgement, and the loss of a Will that is accepted
+// meanwhile, or is due then or up to 10 s before.
+//
+// The rules for messages are applied twice a second, and the first violation ends the faults. They need only sets
+// of intervals (stream), so the ledger keeps the histories of at most 200,000 messages.
+//
+// # To find a cause
+//
+// TestChaos prints its seed, the shard of each client, and a timeline with the faults and the load. The seed gives
+// the same faults in the same order; how they meet the messages is up to the machine. A violation comes with the
+// history of its message, in the seconds of the timeline, which also has the time of day. The logs of the nodes
+// are kept after a failure.
 //
 // # Files cut short
 //

@@ -13,8 +13,12 @@ const mostPerRule = 5
 var kindTexts = map[kind]string{
 	sent: "-> PUBLISH", acked: "<- acknowledged", refused: "<- refused", completed: "<- PUBCOMP",
 	abandoned: "   given up with the Session", received: "<- PUBLISH, new", repeated: "<- PUBLISH, had it",
-	ackSent: "-> acknowledgement", ackSeen: "   acknowledgement read by the server", cancelled: "   DISCONNECT taken by the server",
+	ackSent: "-> acknowledgement", ackSeen: "   acknowledgement read by the server",
+	connected: "<- CONNACK", disconnecting: "-> DISCONNECT", cancelled: "   DISCONNECT taken by the server",
 }
+
+// willTexts replace kindTexts for a Will.
+var willTexts = map[kind]string{sent: "-> CONNECT", acked: "   the connection ends without DISCONNECT"}
 
 // report describes errors, each with the history of its message. It returns "" if there are none.
 func (l *ledger) report(faults []fault) string {
@@ -58,15 +62,20 @@ func (l *ledger) history(m *message) string {
 		for ; round < len(l.kills) && l.kills[round].order < e.order; round++ {
 			fmt.Fprintf(&b, "    %9.3f s  SIGKILL ends round %d\n", l.kills[round].at.Seconds(), round)
 		}
-		dup, node := "", ""
+		text, details, node := kindTexts[e.kind], "", ""
+		if t.will {
+			text = cmp.Or(willTexts[e.kind], text)
+		}
 		if e.node > 0 {
 			node = fmt.Sprint(" at n", e.node)
 		}
 		if e.dup {
-			dup = " DUP"
+			details = " DUP"
 		}
-		fmt.Fprintf(&b, "    %9.3f s  round %-3d client %-3d %s%s (Packet Identifier %d)%s\n",
-			e.at.Seconds(), e.round, e.client, kindTexts[e.kind], dup, e.id, node)
+		if e.id != 0 {
+			details += fmt.Sprintf(" (Packet Identifier %d)", e.id)
+		}
+		fmt.Fprintf(&b, "    %9.3f s  round %-3d client %-3d %s%s%s\n", e.at.Seconds(), e.round, e.client, text, details, node)
 	}
 	return b.String()
 }

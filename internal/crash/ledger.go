@@ -14,17 +14,19 @@ import (
 type kind uint8
 
 const (
-	sent      kind = iota // PUBLISH by its publisher, recorded before it is sent
-	acked                 // PUBACK or PUBREC with success
-	refused               // PUBACK or PUBREC with a failure (MQTT 5)
-	completed             // PUBCOMP
-	abandoned             // the publisher's Session was lost, and the message with it
-	received              // it arrived at a subscriber, which took it for new
-	repeated              // a QoS 2 PUBLISH arrived again before its PUBREL
-	ackSent               // PUBACK or PUBREC by the subscriber, recorded before it is sent
-	ackSeen               // the server has certainly read that acknowledgement
-	cancelled             // the server has certainly taken the DISCONNECT that deletes this Will
-	kinds                 // their number
+	sent          kind = iota // PUBLISH by its publisher, recorded before it is sent
+	acked                     // PUBACK or PUBREC with success; a push is taken; the connection of a Will ends without DISCONNECT
+	refused                   // PUBACK or PUBREC with a failure (MQTT 5)
+	completed                 // PUBCOMP
+	abandoned                 // the publisher's Session was lost, and the message with it
+	received                  // it arrived at a subscriber, which took it for new
+	repeated                  // a QoS 2 PUBLISH arrived again before its PUBREL
+	ackSent                   // PUBACK or PUBREC by the subscriber, recorded before it is sent
+	ackSeen                   // the server has certainly read that acknowledgement
+	connected                 // the CONNECT with this Will got its CONNACK
+	disconnecting             // DISCONNECT on that connection, recorded before it is sent
+	cancelled                 // the server has certainly taken the DISCONNECT that deletes this Will
+	kinds                     // their number
 )
 
 // event is an event in the history of a message.
@@ -150,6 +152,13 @@ func (l *ledger) count(k kind) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.counts[k]
+}
+
+// sentAgain reports whether the publisher has sent a message more than once.
+func (l *ledger) sentAgain(k key) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.streamLocked(k).again.has(k.number)
 }
 
 // arrived reports whether a client has got a message.

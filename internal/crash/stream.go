@@ -17,7 +17,7 @@ type stream struct {
 	next      uint32  // all lower numbers have been sent
 	acked     numbers // owed to the recipients
 	again     numbers // sent more than once
-	excused   numbers // later messages may overtake these
+	excused   numbers // later messages may overtake these; Wills that may be lost
 	cancelled numbers // Wills that must not be published
 
 	recipients []*recipient
