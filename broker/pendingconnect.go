@@ -252,10 +252,13 @@ func (c *connectSave) early() bool {
 }
 
 // Committed implements Commit. If the Store has no space for the record, an existing Session
-// continues with its older record, and a transient one has its Will only in RAM. A new persistent Session would not
-// survive a restart, and is refused.
+// continues with its older record, and a transient one has its Will only in RAM, until there is space. A new
+// persistent Session would not survive a restart, and is refused.
 func (c *connectSave) Committed(err error) {
 	if err == nil || c.r.Present || c.onlyWill {
+		if err != nil {
+			c.r.Session.saveRecordLater(c.r.Epoch)
+		}
 		if c.state.Swap(appendSafe) == appendReturned {
 			c.done(c.r)
 		}

@@ -76,6 +76,26 @@ func (s *Session) saveRecord(c Commit) {
 	s.app.broker.store.SaveSession(s.key(), r, &recordSave{x, x.changes, c})
 }
 
+// recordRetry is the pause before a record that the Store has refused is saved again.
+const recordRetry = time.Second
+
+// saveRecordLater saves the record until that succeeds or the connection ends. After a crash, the older record
+// would say that the client was away: it would have no Will, and messages would come again without DUP.
+func (s *Session) saveRecordLater(epoch uint64) {
+	s.app.broker.cfg.Clock.AfterFunc(recordRetry, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.epoch.Load() != epoch || !s.in(online) {
+			return
+		}
+		s.saveRecord(commitFunc(func(err error) {
+			if err != nil {
+				s.saveRecordLater(epoch)
+			}
+		}))
+	})
+}
+
 // recordSave is the write of a record. It is the Store's Commit.
 type recordSave struct {
 	x       *extra
