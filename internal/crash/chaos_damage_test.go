@@ -54,7 +54,7 @@ func (s *site) damage(h *host, rng *rand.Rand, meanwhile func()) {
 	switch {
 	case !running:
 		s.start(h)
-	case restart:
+	case restart || !s.whole:
 		s.end(h, signal)
 		s.say("  is restarted (%v)", signal)
 		s.start(h)
@@ -78,6 +78,7 @@ func (s *site) checkStores() {
 		for began := time.Now(); ; pause(s.t.Context(), 250*ms, nil) {
 			out, err := s.checkStore(h)
 			if s.checkLogs(); err == nil {
+				s.say("%s: store check passes", h.name)
 				break
 			}
 			if s.t.Failed() || time.Since(began) > 2*patience {

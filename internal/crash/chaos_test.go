@@ -57,7 +57,9 @@ func TestChaos(t *testing.T) {
 			t.Errorf("%s has no retained message", topic.name)
 		}
 	}
-	s.checkStores()
+	if s.checkLogs(); s.whole { // a check of a store takes too long for the short run
+		s.checkStores()
+	}
 	t.Logf("%d nodes, %d faults, %d takeovers, %d retained messages read", len(s.hosts), faults, r.ledger.takeovers, r.ledger.readings)
 	if r.ledger.takeovers == 0 {
 		t.Error("no connection was taken over: the run proves nothing")

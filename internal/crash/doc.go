@@ -53,8 +53,8 @@
 //	webhook   a repetition has the same number, and no other message has it
 //	will      a Will that got a CONNACK is published if its connection ends without
 //	          DISCONNECT, and is not if the server has certainly taken one (see willClient)
-//	intact    no node finds a replica damaged, or different from the others, unless the test has damaged it; in
-//	          the end `holdfast store check` passes on all nodes
+//	intact    no node finds a replica damaged, or different from the others, unless the test has damaged it; at
+//	          the end of a long run `holdfast store check` passes on all nodes
 //
 // A full disk excuses two things: a receipt that lacks an acknowledgement, and the loss of a Will that is accepted
 // meanwhile, or is due then or up to 10 s before.
