@@ -177,7 +177,7 @@ func (f *fullLoad) start(ctx context.Context) (stop, finish func()) {
 	for _, w := range f.wills {
 		load.Go(func() { w.live(loading) })
 	}
-	for range 4 {
+	for range 16 { // a request may wait for a leader
 		checks.Go(func() { f.receipts.live(checking) })
 	}
 	checks.Go(func() { f.watch(checking) })
