@@ -15,23 +15,21 @@ type pendingConnect struct {
 // enter connects the client to the Session of its Client Identifier, now or when the Session's record
 // has been loaded. An older connection may first finish what it has sent: a client that says DISCONNECT and
 // connects again at once is not taken over.
-func (p pendingConnect) enter(sc *Scratch) {
+func (p pendingConnect) enter(sc *Scratch) { p.enterAfter(sc, 0, maxTakeoverWaits) }
+
+// maxTakeoverWaits is for how many older connections a client waits: another may get the Session meanwhile.
+const maxTakeoverWaits = 2
+
+// enterAfter is enter for a client that has waited for the connection with that epoch, and may wait for some more.
+func (p pendingConnect) enterAfter(sc *Scratch, finished uint64, waits int) {
 	s := p.App.obtain(sc, p.ClientID)
-	if s.in(online) {
+	if epoch := s.epoch.Load(); s.in(online) && epoch != finished && waits > 0 {
 		if older, ok := s.link.(InputFinisher); ok {
-			older.FinishInput(func() { p.App.broker.withScratch(p.enterNow) })
+			older.FinishInput(func() { p.App.broker.withScratch(func(sc *Scratch) { p.enterAfter(sc, epoch, waits-1) }) })
 			s.unlock(sc)
 			return
 		}
 	}
-	p.enterLocked(sc, s)
-}
-
-// enterNow is enter without waiting for an older connection.
-func (p pendingConnect) enterNow(sc *Scratch) { p.enterLocked(sc, p.App.obtain(sc, p.ClientID)) }
-
-// enterLocked is called with s.mu held and unlocks it.
-func (p pendingConnect) enterLocked(sc *Scratch, s *Session) {
 	if s.in(opening | asleep) {
 		p.await(sc, s)
 		return

@@ -204,6 +204,10 @@ func (c *conn) OnTimer(nc *netloop.Conn) {
 			c.closeForbidden(login.ErrExpired)
 			return
 		}
+		if c.goneTooLong() {
+			c.close(netloop.ErrPeerGone, 0)
+			return
+		}
 		c.endPause(nc)
 		c.proceed()
 		c.checkKeepAlive(nc)
@@ -231,11 +235,12 @@ func (c *conn) checkKeepAlive(nc *netloop.Conn) {
 // ends, or a PINGRESP is due.
 func (c *conn) armTimer() {
 	now := c.nc.Now()
+	ping, gone := c.orderDeadlines()
 	var wait time.Duration
 	if c.keepAlive > 0 {
 		wait = max(c.heard+c.keepAlive-now, 1)
 	}
-	for _, at := range [...]time.Duration{c.rights().Expires(), c.pace().Until(), c.pingDeadline()} {
+	for _, at := range [...]time.Duration{c.rights().Expires(), c.pace().Until(), ping, gone} {
 		if at != 0 && (wait == 0 || at-now < wait) {
 			wait = max(at-now, 1)
 		}

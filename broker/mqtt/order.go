@@ -46,6 +46,8 @@ type ordering struct {
 	flushes    int
 	awaits     awaited // 0 unless the connection is held for the sake of order
 
+	goneBy time.Duration // loop time until which packets wait for a SUBACK after the client has gone; 0 while it is there
+
 	pingBy      time.Duration // loop time at which the PINGRESP is sent at the latest; 0 if none waits
 	pingAfter   uint64        // it follows the answers with lower numbers
 	pingFlushed bool          // a flush has begun behind all that came before the PINGREQ
@@ -188,12 +190,12 @@ func (c *conn) putPingResp() {
 	}
 }
 
-// pingDeadline returns when a PINGRESP that waits must be sent, or 0.
-func (c *conn) pingDeadline() time.Duration {
+// orderDeadlines returns when a PINGRESP that waits must be sent, and when goneTooLong is due. 0 means never.
+func (c *conn) orderDeadlines() (ping, gone time.Duration) {
 	if c.acks == nil {
-		return 0
+		return 0, 0
 	}
-	return c.acks.pingBy
+	return c.acks.pingBy, c.acks.goneBy
 }
 
 // FinishInput implements broker.InputFinisher.
@@ -203,11 +205,32 @@ func (c *conn) FinishInput(done func()) {
 	}
 }
 
-// hasInput reports whether packets wait only because a cluster takes longer than a single node would.
+// hasInput reports whether packets wait behind CONNECT, or because a cluster takes longer than a single node would.
 func (c *conn) hasInput() bool {
-	if !c.ls.sharded {
-		return false
+	if c.state == connecting {
+		return c.behind
 	}
 	q := c.acks
-	return c.state == connecting && c.behind || c.state == connected && q != nil && q.parkedAt < len(q.parked) && !c.slowed()
+	return c.ls.sharded && c.state == connected && q != nil && q.parkedAt < len(q.parked) && !c.slowed()
+}
+
+// maxGoneWait is how long the parked packets of a client that has gone wait for a SUBACK. Its Will waits with them.
+const maxGoneWait = 15 * time.Second
+
+// limitGoneWait must be called when the client's stream has ended and packets are parked.
+func (c *conn) limitGoneWait() {
+	if q := c.acks; c.ls.sharded && q.goneBy == 0 {
+		q.goneBy = c.nc.Now() + maxGoneWait
+		c.armTimer()
+	}
+}
+
+// goneTooLong reports whether the connection must end although packets are parked.
+func (c *conn) goneTooLong() bool {
+	q := c.acks
+	if q == nil || q.goneBy == 0 || c.nc.Now() < q.goneBy {
+		return false
+	}
+	q.goneBy = c.nc.Now() + maxGoneWait
+	return q.unfinished(q.awaits)&awaitsSubAcks != 0
 }

@@ -216,3 +216,38 @@ func (deadLink) Deliver(*broker.Delivery) broker.Verdict { return broker.Gone }
 func (deadLink) Release(broker.PacketID, any)            {}
 func (deadLink) Yield(any)                               {}
 func (deadLink) End(error)                               {}
+
+func TestWillDoesNotWaitForeverForASubAck(t *testing.T) {
+	inShard(t, time.Millisecond, 50*time.Second, func(s *testServer) {
+		c := dialAs(s, "v4 id=c clean will=gone")
+		c.pipeline("sub id=1 t,0", "pub t x")
+		c.nc.Close()
+		<-time.After(maxGoneWait + time.Second)
+		if got := s.broker.Stats().Connected; got != 0 {
+			t.Errorf("got %d connected clients, want none", got)
+		}
+	})
+}
+
+// The first CONNACK waits for the disk while two more connections come, each with packets behind its CONNECT.
+func TestTakeoverFollowsWhatWasSentBehindConnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := storetest.NewFaulty(t, memory.New(), 1)
+		defer st.Close()
+		s := newServer(t, setup{loop: netloop.Config{Portable: true}, broker: broker.Config{Store: st}})
+		defer s.shutdown()
+		watcher := dialAs(s, "v4 id=watcher clean")
+		watcher.do("sub id=1 #,0", "SUBACK 1 00")
+		dialAs(s, "v4 id=c clean") // so that no record has to be loaded
+		st.Hold(true)
+		for _, commands := range [][]string{{"pub t 1"}, {"pub t 2"}, {"pub t 3"}} {
+			v, b, _ := encodeConnect("v4 id=c clean will=gone:x")
+			c := newClient(s, v)
+			c.send(b)
+			c.pipeline(commands...)
+			<-time.After(100 * time.Millisecond)
+		}
+		st.Hold(false)
+		watcher.expect("PUBLISH t 1 q=0", "PUBLISH gone x q=0", "PUBLISH t 2 q=0", "PUBLISH gone x q=0", "PUBLISH t 3 q=0")
+	})
+}

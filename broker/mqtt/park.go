@@ -196,7 +196,10 @@ func (c *conn) OnPeerEnd(*netloop.Conn) (keep bool) {
 		l := c.login()
 		return c.behind && (l == nil || !l.awaits)
 	case connected:
-		return q != nil && q.parkedAt < len(q.parked)
+		if q != nil && q.parkedAt < len(q.parked) {
+			c.limitGoneWait()
+			return true
+		}
 	}
 	return false
 }

@@ -1,9 +1,6 @@
 package netloop
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 const (
 	// maxCatchUp is how long CatchUp waits at most.
@@ -21,7 +18,7 @@ type Syncer interface {
 
 // CatchUp calls done on the loop when the handler has got all that the peer has sent so far, also to another
 // engine, and busy returns false. It waits for 2 s at most, and not beyond the end of the connection. Input that
-// the handler has paused counts only through busy.
+// the handler has paused counts only through busy. Calls for one connection are done in order.
 func (c *Conn) CatchUp(busy func() bool, done func()) {
 	w := &catchUp{conn: c, busy: busy, done: done, until: time.Now().Add(maxCatchUp)}
 	if c.loop.catchUps == nil {
@@ -54,7 +51,7 @@ type catchUp struct {
 // Run implements Task.
 func (w *catchUp) Run(l *Loop) {
 	c, done := w.conn, w.done
-	if done == nil {
+	if done == nil || l.catchUps[c][0] != w { // the one before it will post it
 		return
 	}
 	if w.timer != nil {
@@ -75,8 +72,10 @@ func (w *catchUp) Run(l *Loop) {
 }
 
 func (w *catchUp) forget(l *Loop) {
-	rest := slices.DeleteFunc(l.catchUps[w.conn], func(other *catchUp) bool { return other == w })
-	if l.catchUps[w.conn] = rest; len(rest) == 0 {
+	if rest := l.catchUps[w.conn][1:]; len(rest) > 0 {
+		l.catchUps[w.conn] = rest
+		l.Post(rest[0])
+	} else {
 		delete(l.catchUps, w.conn)
 	}
 	if len(l.catchUps) == 0 {
