@@ -108,8 +108,8 @@ race: ## Unit tests with the race detector, in random order
 		$(GOTEST) -race -shuffle=on $$again 2>&1 | tee -a $(BIN)/race.log; }
 
 .PHONY: full-size
-full-size: ## The tests that the race detector runs at a fraction of their size
-	$(STATIC) $(GOTEST) -run 'TestMillionRetained|TestReceiveMaximumOne' ./broker/mqtt
+full-size: ## The tests that the race detector runs at a fraction of their size, or not at all
+	$(STATIC) $(GOTEST) -run 'TestMillionRetained|TestReceiveMaximumOne|TestScriptsOnCluster' ./broker/mqtt
 
 # Go 1.26 takes the end of the time for a fault when a worker is busy then (https://go.dev/issue/75804, mended in
 # 1.27), and writes no failing input. Such a target runs again, up to three times, and has to pass. By default an input may take a minute

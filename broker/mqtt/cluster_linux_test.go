@@ -1,3 +1,5 @@
+//go:build !race
+
 package mqtt_test
 
 import (
@@ -12,6 +14,7 @@ import (
 
 // TestScriptsOnCluster plays the scripts of TestScripts and the cases of TestBadInput on three nodes. The exceptions
 // are in testdata/conformance/cluster.txt. The test is external because package node imports this one.
+// With the race detector its many clusters take too long, so 'make full-size' runs it.
 func TestScriptsOnCluster(t *testing.T) {
 	defer route.StopClockForTest(mqtt.ClusterEpoch)()
 	mqtt.PlayScriptsOnClusters(t, startCluster)
