@@ -91,9 +91,9 @@ lint: ## golangci-lint with .golangci.yml
 	$(STATIC) golangci-lint run ./...
 
 # Now and then, two threads use one state of the race detector while a test's synthetic clock runs, and it crashes
-# (https://go.dev/issue/78156). The trace then begins at goroutine 0, in a bubble. Such packages run once more, and have to
-# pass. This lists them, and fails if anything else has failed.
-crashed = awk '/^goroutine 0 .*synctest bubble/ {crash = 1} /^ *--- FAIL|^WARNING: DATA RACE|^panic:/ {fail = 1} \
+# (https://go.dev/issue/78156). One of its own checks fails, or the trace begins at goroutine 0, in a bubble. Such packages run
+# once more, and have to pass. This lists them, and fails if anything else has failed.
+crashed = awk '/^goroutine 0 .*synctest bubble|^ThreadSanitizer: CHECK failed/ {crash = 1} /^ *--- FAIL|^WARNING: DATA RACE|^panic:/ {fail = 1} \
 	$$1 == "ok" || $$1 == "FAIL" && NF > 1 {if ($$1 == "FAIL") {if (crash && !fail) print $$2; else bad = 1} crash = fail = 0} \
 	END {exit bad}'
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -60,10 +61,17 @@ func RunAgain(t *testing.T, except map[string]string) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), self, "-test.run=^Test", "-test.skip="+strings.Join(skip, "|"), "-test.timeout=8m")
-	cmd.Env = append(os.Environ(), variable+"=1")
+	cmd.Env = append(os.Environ(), variable+"=1", "GOMAXPROCS=1") // see oneProcessor
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v; set %s=1 to repeat one of these tests:\n%s", err, variable, out)
 	}
+}
+
+// oneProcessor runs the rest of the test on one processor. The race detector crashes when two threads fire the
+// timers of a synctest bubble at once (https://go.dev/issue/78156), and a cluster has many.
+func oneProcessor(t testing.TB) {
+	before := runtime.GOMAXPROCS(1)
+	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 }
 
 // Front is a server of the protocol under test.
@@ -130,6 +138,7 @@ type home struct {
 
 // Start starts a cluster, and waits until all shards reach each other. The caller must call Close.
 func Start(t testing.TB, cfg Config) *Cluster {
+	oneProcessor(t)
 	c := &Cluster{t: t, cfg: cfg}
 	var members []shard.Node
 	for i := range Nodes {
