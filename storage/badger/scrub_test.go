@@ -152,6 +152,7 @@ func TestDamagedMeta(t *testing.T) {
 			t.Errorf("Backup: got %v, want %v", err, ErrDamaged)
 		}
 		<-time.After(2 * pokeEvery)
+		synctest.Wait() // for the tick at the same moment, which takes the keys from the journal to the database
 		if err := os.RemoveAll(filepath.Join(o.Dir, damagedDir)); err != nil {
 			t.Fatal(err)
 		}
