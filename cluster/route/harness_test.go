@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -93,6 +94,8 @@ type testHome struct {
 func inWorld(t *testing.T, test func(w *world)) { inWorldOf(t, 3, test) }
 
 func inWorldOf(t *testing.T, nodes int, test func(w *world)) {
+	// The race detector crashes when two threads fire the timers of a bubble at once: https://go.dev/issue/78156.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, listeners: make(map[string]*pipeListener), deaf: make(map[string]bool), old: make(map[string]bool)}
 		for i := range nodes {
