@@ -81,7 +81,7 @@ func (p *clusterPlayer) step(line string, wants []string) error {
 	if err != nil {
 		return err
 	}
-	if err := p.expect(wants); err != nil {
+	if err := p.expect(wants, w[0] == "advance"); err != nil {
 		return err
 	}
 	if w[0] != "advance" && !answered(w, wants) {
@@ -115,7 +115,7 @@ func answered(command, wants []string) bool {
 	return ok && !strings.Contains(all, "< EOF")
 }
 
-func (p *clusterPlayer) expect(wants []string) error {
+func (p *clusterPlayer) expect(wants []string, clockRan bool) error {
 	var got []string
 	for _, want := range wants {
 		name, _, _ := strings.Cut(want, " < ")
@@ -132,10 +132,31 @@ func (p *clusterPlayer) expect(wants []string) error {
 		}
 		got = append(got, name+" < "+line)
 	}
+	if clockRan {
+		got, wants = withoutTravelTime(got), withoutTravelTime(wants)
+	}
 	if !sameButLatePing(got, wants) {
 		return fmt.Errorf("got  %s\nwant %s", strings.Join(got, "\n     "), strings.Join(wants, "\n     "))
 	}
 	return nil
+}
+
+var expiryLeft = regexp.MustCompile(` expiry=\d+`)
+
+// withoutTravelTime removes what depends on how far the fake clock runs while messages are between shards: the time
+// that they have left, and the order of different topics.
+func withoutTravelTime(lines []string) []string {
+	var out []string
+	for _, line := range lines {
+		out = append(out, expiryLeft.ReplaceAllString(line, " expiry"))
+	}
+	topic := func(line string) string {
+		_, rest, _ := strings.Cut(line, " < PUBLISH ")
+		name, _, _ := strings.Cut(rest, " ")
+		return name
+	}
+	slices.SortStableFunc(out, func(a, b string) int { return strings.Compare(topic(a), topic(b)) })
+	return out
 }
 
 // sameButLatePing reports whether the lines are equal, except that a PINGRESP may come later than wanted. In a cluster
